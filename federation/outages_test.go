@@ -87,5 +87,13 @@ func TestRemoval_GrantAndOutcomes(t *testing.T) {
 		}
 		b.succeeds(b.fed().Admin().RemovePeer(t.Context(), "gamma", byAda()))
 		wantOutcome(removal.Absent)
+
+		replacement := w.stranger("delta")
+		replacement.rename("gamma")
+		replacement.joinsWith(a.invitesMember("default"))
+		w.until(time.Minute, "the replacement is heard", func() bool { return a.fed().silentFor(replacement.id) < time.Second })
+		if _, err := a.fed().Admin().RemovalTarget("gamma"); !fault.Is(err, fault.Conflict) {
+			t.Errorf("a repeated removal would evict the replacement: %v", err)
+		}
 	})
 }

@@ -59,20 +59,24 @@ func (a Admin) PeersOf(region [16]byte) (names []string) {
 	return names
 }
 
-// RemovalTarget resolves the name of a current or removed peer. It fails rather than mistake a new region
-// for a removed one of the same name whose removal is unfinished.
+// RemovalTarget resolves the name of a current or removed peer. It rejects a name that a replacement has
+// reused, unless that is lost too, so that repeating a removal cannot evict the replacement.
 func (a Admin) RemovalTarget(name string) ([16]byte, error) {
-	former := a.f.peers.FormerNamed(name)
-	unfinished := slices.DeleteFunc(slices.Clone(former), func(id [16]byte) bool { return len(a.PeersOf(id)) == 0 })
 	region, err := a.f.peers.CurrentOrFormer(name)
-	switch {
-	case err == nil && region == a.f.here.Identity.RegionID:
+	if err == nil && region == a.f.here.Identity.RegionID {
 		return region, fault.Field("region", "%q is the local region", name).WithHint("to leave the federation, use `supercluster region retire`")
-	case err == nil && len(unfinished) > 0 && unfinished[0] != region:
-		return region, fault.New(fault.Conflict, "%q is the name of a peer, and of a removed region that other members still have", name).
-			WithHint("specify the ID: %x for the removed region, or %x for the peer", unfinished[0], region)
-	case fault.Is(err, fault.NotFound) && len(former) > 0:
-		return append(unfinished, former...)[0], nil
+	}
+	former := a.f.peers.FormerNamed(name)
+	if len(former) == 0 {
+		return region, err
+	}
+	unfinished := slices.IndexFunc(former, func(id [16]byte) bool { return len(a.PeersOf(id)) > 0 })
+	switch removed := former[max(unfinished, 0)]; {
+	case fault.Is(err, fault.NotFound):
+		return removed, nil
+	case err == nil && removed != region && (unfinished >= 0 || a.f.silentFor(region) < outage.LostAfter):
+		return region, fault.New(fault.Conflict, "%q is the name of both a peer and a removed region; nothing was changed", name).
+			WithHint("specify the ID: %x for the removed region, or %x for the peer", removed, region)
 	}
 	return region, err
 }
@@ -120,7 +124,8 @@ func (a Admin) RemoveInPeers(ctx context.Context, region [16]byte, dryRun bool, 
 func (f *Federation) askToRemove(ctx context.Context, p *peering.Peer, region [16]byte, payload []byte) *pb.PeerRemoval {
 	out, resp := &pb.PeerRemoval{Region: f.peers.Name(p.ID)}, &pb.RemovePeerEverywhereResponse{}
 	body, err := f.uplinks.Ask(ctx, p.ID, rpc.Remove, payload)
-	if err == nil && (proto.Unmarshal(body, resp) != nil || len(resp.GetMembers()) != 1 || !removal.Succeeded(resp.GetMembers()[0].GetState())) {
+	if err == nil && (proto.Unmarshal(body, resp) != nil || len(resp.GetMembers()) != 1 ||
+		!removal.Succeeded(resp.GetMembers()[0].GetState())) {
 		err = fault.New(fault.Invalid, "its response is malformed")
 	}
 	if err == nil {
@@ -191,7 +196,8 @@ func (f *Federation) removalGrant(ctx context.Context, from, region [16]byte) (r
 	default:
 		return removal.Grant{Applies: true}, nil
 	}
-	return removal.Grant{Hint: fmt.Sprintf("the permission is required because %s; grant it, or run `supercluster region peer remove %s` in %s",
+	return removal.Grant{Hint: fmt.Sprintf("the permission is required because %s; "+
+		"grant it, or run `supercluster region peer remove %s` in %s",
 		why, name, f.peers.Name(f.here.Identity.RegionID))}, nil
 }
 

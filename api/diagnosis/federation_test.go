@@ -25,3 +25,16 @@ func TestFederationProblems(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestPeers_AdviceFollowsTheOutage(t *testing.T) {
+	for code, want := range map[string]int{"home-down": 2, "region-taken-over": 2, "no-quorum": 1} {
+		s := Survey{Federation: &pb.GetFederationResponse{
+			Peers:    []*pb.Peer{{Region: &pb.Region{Name: "eu"}}},
+			Problems: []*pb.FederationProblem{{Code: code, Region: "eu", Command: "remedy"}},
+		}}
+		found := Run("peers", s.peers)
+		if len(found) != want || found[want-1].Advice != "next: `remedy`" || found[want-1].Result != Failed {
+			t.Errorf("%s: got %v", code, found)
+		}
+	}
+}

@@ -80,6 +80,7 @@ func grantLines(grants []*pb.MemberGrant, warnings []string) []string {
 		"  Every caller that a member authorizes, not only its operators, may read instances, and read, write and delete",
 		"    config entries, flags, schemas, service definitions, routes, gateways, consumers and policies.",
 		"  A member's operators may also move, adopt and drain these namespaces.",
+		"  They may remove a member that this region no longer hears.",
 		"    With Consul's ?dc=, they may read and write keys, sessions and registrations there, within the ceiling of shared tokens.",
 		"  This region copies the namespaces and placements that a member adds. Its local namespaces stay local.",
 		"  Tokens and certificates that a member shares work in all namespaces of these tenants, also for keys and registrations.",
