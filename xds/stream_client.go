@@ -37,6 +37,8 @@ type client struct {
 	flags     policyFlags
 	// otherName is a second name of its shared token, or empty; see otherTokenName.
 	otherName string
+	// failsOver is set if it tries another region after a rejection.
+	failsOver bool
 	// guest is nil unless it has failed over from another region.
 	guest *guest
 	// claim is what it asks to be in the mesh, and identity what it has been granted; nil for none.

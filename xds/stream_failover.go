@@ -116,6 +116,7 @@ func (st *stream) admitFailover(n *corev3.Node, c *client) error {
 			return err
 		}
 	}
+	c.failsOver = true
 	s.failover.add(&failoverStream{stream: st, guest: c.guest, lastResort: !current, steadySince: st.connected})
 	return nil
 }

@@ -116,6 +116,10 @@ func (st *stream) noteVersions(s *session, typeURL string, versions map[string]s
 	}
 	if s.compareVersions(t, versions) {
 		st.server.gate().Suspect(st.grpc.Context())
+		if s.client.failsOver { // another region can send it changes
+			st.dismiss(errNotCurrent)
+			return errNotCurrent
+		}
 	}
 	return nil
 }
