@@ -108,7 +108,8 @@ func (s *Server) rebalance(ctx context.Context) {
 // It reports whether that is the case.
 func (s *Server) evacuate(ctx context.Context) bool {
 	behind := !s.canCommit() && len(s.loads(ctx)) > 0 && !s.canCommit()
-	if before := s.leftBehind.Swap(behind); behind {
+	before := s.leftBehind.Swap(behind)
+	if behind {
 		for _, st := range s.snapshot() {
 			if st.delta && (!before || time.Since(st.connected) >= startGrace) {
 				st.end(errNotCurrent)

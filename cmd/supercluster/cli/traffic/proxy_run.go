@@ -49,8 +49,7 @@ while the servers are down, and with --data-dir it can also start without them. 
 over its ports. It applies access and waf policies itself. API keys and passwords require a credential with the roles proxy
 and authenticator, and logins require --secrets. SIGHUP reloads --secrets and --rules.
 
-With --server eu=A,us=B, the proxy takes its configuration from region us while its own region, eu, is down. See
-docs/guides/proxy-failover.md.
+With --server eu=A,us=B, the proxy uses region us while eu is down; see docs/guides/proxy-failover.md.
 
 With --file, the built-in proxy needs no servers. It serves the documents of "apply" from files and runs their health
 checks. It reloads the files when they change or on SIGHUP, and keeps the previous configuration if any document is
