@@ -38,7 +38,8 @@ func For(v *registry.View, reach *Reach, c Client, q Query) (Plan, bool) {
 			return Plan{}, false
 		}
 	}
-	if b.shares = b.locate(v, reach); q.MeshOnly {
+	b.shares = b.locate(v, reach)
+	if q.MeshOnly {
 		b.shares = b.shares[:1]
 	} else { // the callers of a mesh gateway have applied their own rules
 		b.Failover, b.load = FailoverOf(v, q.Service, q.Origin), reach.LoadOf(q.Service)
