@@ -3,6 +3,12 @@ package xds
 import (
 	"testing"
 
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+
 	"supercluster/internal/global/outdated"
 	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
@@ -11,6 +17,39 @@ import (
 )
 
 func (p *fedProxy) KeepsConsumers() bool { return false }
+
+type (
+	emptyRegion struct{ outdated.Store }
+	emptyGate   struct{ outdated.Gate }
+)
+
+func (emptyRegion) Gate() outdated.Gate { return emptyGate{outdated.GateOf(nil)} }
+
+func (emptyGate) Phase() (outdated.Phase, <-chan struct{}) { return outdated.Empty, nil }
+
+func TestHealing_EmptyRegionServesOnlyNewGRPCClients(t *testing.T) {
+	s := start(t, shop(t), func(c *Config) { c.Store = emptyRegion{} })
+	<-s.Published()
+	conn, err := grpc.NewClient(s.address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	for version, want := range map[string]codes.Code{"": codes.OK, "earlier": codes.Unavailable} {
+		stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).StreamAggregatedResources(t.Context())
+		if err == nil {
+			err = stream.Send(&discoveryv3.DiscoveryRequest{
+				Node: testxds.Node(ir.RoleGRPC), TypeUrl: lds.URL(), ResourceNames: []string{"web"}, VersionInfo: version,
+			})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := stream.Recv(); status.Code(err) != want {
+			t.Errorf("a client with version %q got %v, want %v", version, err, want)
+		}
+	}
+}
 
 func TestHealing_SendsOnlyCurrentEndpoints(t *testing.T) {
 	b := newBench(t, newRegistry(t))

@@ -80,7 +80,9 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 }
 
 // sendConsumers sends a list or a change, as far as the follower may see it.
-func sendConsumers(stream pb.ConsumerService_FollowConsumersServer, who *access.Principal, v *registry.View, changes registry.Changes) error {
+func sendConsumers(
+	stream pb.ConsumerService_FollowConsumersServer, who *access.Principal, v *registry.View, changes registry.Changes,
+) error {
 	replace := changes.All
 	list := slices.DeleteFunc(consumersIn(v, changes), func(m *pb.Consumer) bool {
 		return !who.Allows(core.On(access.VerbDiscover, access.KindConsumer, m.GetTenant(), m.GetNamespace(), m.GetName()))

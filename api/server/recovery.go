@@ -36,7 +36,9 @@ func listsServices(path string) bool {
 }
 
 // guardRead wraps the handler of a Consul request, so that it returns nothing older than the client has.
-func (h *consulHandler) guardRead(e *endpoint.Endpoint, r *endpoint.Request, handle func(context.Context) error) func(context.Context) error {
+func (h *consulHandler) guardRead(
+	e *endpoint.Endpoint, r *endpoint.Request, handle func(context.Context) error,
+) func(context.Context) error {
 	gate := outdated.GateOf(h.s.cfg.Region)
 	if phase, _ := gate.Phase(); phase == outdated.Current || r.HTTP.Method != http.MethodGet {
 		return handle
