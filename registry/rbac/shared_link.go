@@ -228,7 +228,8 @@ func (p *Policy) countShared(out *pb.SharedAccess, tenant, alias uint32, label s
 		case s.binding != nil:
 			out.Bindings++
 		case !p.superseded(s.token):
-			if out.Tokens++; p.Revoked(s.token) {
+			out.Tokens++
+			if p.Revoked(s.token) {
 				out.Revoked++
 			}
 		}

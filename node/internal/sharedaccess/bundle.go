@@ -194,5 +194,5 @@ func (h *holdings) describe(progress *pb.MoveProgress, b *bundle, reason string)
 		add(kind, names, reason)
 	}
 	add(record.KindCertificate.Name(), b.certificates, cmp.Or(reason, "the copies keep working but are not renewed; "+
-		"apply the original documents in the new home, with the other regions in `regions`"))
+		"apply their original documents in the new home, with the other regions in `regions`"))
 }
