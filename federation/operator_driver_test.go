@@ -35,6 +35,7 @@ type worldDriver struct {
 	partitions []operator.Action
 	sessions   map[string]progress.Write
 	observed   map[*site]uint64 // the data revision of the last observation
+	traffic    worldTraffic
 }
 
 func newWorldDriver(t *testing.T) *worldDriver {
@@ -62,8 +63,6 @@ func (d *worldDriver) setUp(regions []string) {
 	d.converge(time.Minute)
 }
 
-func (*worldDriver) Sleep(d time.Duration) { time.Sleep(d) }
-
 func (d *worldDriver) Do(a operator.Action) (operator.Result, error) {
 	s := d.sites[a.Region]
 	switch a.Verb {
@@ -84,7 +83,11 @@ func (d *worldDriver) Do(a operator.Action) (operator.Result, error) {
 		d.backups[a.BackupDir()] = s.store.pin()
 	case operator.Restore, operator.Rebuild, operator.Move:
 		return operator.Result{}, d.restart(s, a)
-	case operator.Partition:
+	case operator.LoseMajority, operator.Stop, operator.StallDisk, operator.FillDisk, operator.Recover:
+		d.damage(s, a)
+	case operator.FailInstance, operator.MendInstance:
+		d.traffic.failing[s] = a.Verb == operator.FailInstance
+	case operator.Partition, operator.CutOneWay:
 		d.partitions = append(d.partitions, a)
 		d.applyPartitions()
 	case operator.Reconnect:
@@ -234,7 +237,8 @@ func rowsAfterRestore(backup *state.Memory, index uint64) (*state.Memory, error)
 func (d *worldDriver) applyPartitions() {
 	for _, from := range d.regions {
 		for _, to := range d.regions {
-			d.oneWay(from, to, slices.ContainsFunc(d.partitions, func(a operator.Action) bool { return a.Separates(from.name, to.name) }))
+			cut := slices.ContainsFunc(d.partitions, func(a operator.Action) bool { return a.Drops(from.name, to.name) })
+			d.oneWay(from, to, cut || d.traffic.faults[from] == operator.Stop || d.traffic.faults[to] == operator.Stop)
 		}
 	}
 }
@@ -303,7 +307,7 @@ func (d *worldDriver) observeGaps(s *site, services []string, out *operator.Stat
 
 // observeRecords reads the config entries, and builds the view from which proxies are configured.
 func observeRecords(s *site, services []string, out *operator.State) error {
-	rows, builder := s.store.pin(), registry.NewBuilder(s.name)
+	rows := s.store.pin()
 	entries, err := state.ReadRange(rows, record.Range{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindConfig}, 0)
 	if err != nil {
 		return err
@@ -311,10 +315,10 @@ func observeRecords(s *site, services []string, out *operator.State) error {
 	for i := range entries.Records {
 		out.Records[entries.Records[i].Key.Name] = string(entries.Records[i].Value)
 	}
-	if err := state.Load(rows, registry.Kinds(), func(r record.Record) error { builder.Add(r); return nil }); err != nil {
+	view, err := loadView(s)
+	if err != nil {
 		return err
 	}
-	view := builder.View(record.Positions{})
 	for service := range view.AllServices() {
 		out.Registered = append(out.Registered, service.Key.Name)
 	}
@@ -327,6 +331,12 @@ func observeRecords(s *site, services []string, out *operator.State) error {
 		}
 	}
 	return nil
+}
+
+func loadView(s *site) (*registry.View, error) {
+	builder := registry.NewBuilder(s.name)
+	err := state.Load(s.store.pin(), registry.Kinds(), func(r record.Record) error { builder.Add(r); return nil })
+	return builder.View(record.Positions{}), err
 }
 
 func (d *worldDriver) Read(region, name, token string, wait time.Duration) operator.Reading {

@@ -18,7 +18,7 @@ import (
 var revealingSeeds = []int{39, 60, 118, 161, 172, 209, 223, 233, 1045, 1056, 1064}
 
 // TestOperatorActions runs 30 seeds, or as many as SUPERCLUSTER_OPERATOR_SEEDS says, and a third as many with
-// moves, takeovers, retirements and joins.
+// moves, takeovers, retirements and joins. Two thirds as many have traffic and regions that fail halfway.
 func TestOperatorActions(t *testing.T) {
 	seeds := 30
 	if testing.Short() {
@@ -41,14 +41,24 @@ func numbersIn(t *testing.T, variable string) (all []int) {
 	return all
 }
 
+func selectSeeds(seeds int) (all []int) {
+	for first, count := range map[int]int{1: seeds, operator.FirstMoveSeed: seeds/3 + 1, operator.FirstOutageSeed: max(2*seeds/3, 1)} {
+		for i := range count {
+			all = append(all, first+i)
+		}
+	}
+	if !testing.Short() {
+		all = append(all, revealingSeeds...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
 // runOperatorSeeds shrinks only the first plan that fails, because that takes dozens of runs.
 func runOperatorSeeds(t *testing.T, seeds int) {
 	only := numbersIn(t, "SUPERCLUSTER_OPERATOR_ACTIONS")
 	tried := map[operator.Verb]*attempts{}
-	for seed := 1; seed <= max(seeds, operator.FirstMoveSeed+seeds/3, slices.Max(revealingSeeds)); seed++ {
-		if seed > seeds && (seed < operator.FirstMoveSeed || seed > operator.FirstMoveSeed+seeds/3) && (testing.Short() || !slices.Contains(revealingSeeds, seed)) {
-			continue
-		}
+	for _, seed := range selectSeeds(seeds) {
 		shrink := !t.Failed() && only == nil
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			run := func(p operator.Plan) (failure *operator.Failure) {
@@ -56,6 +66,9 @@ func runOperatorSeeds(t *testing.T, seeds int) {
 					d := newWorldDriver(t)
 					defer d.close()
 					d.setUp(p.Regions)
+					if p.Traffic {
+						d.startTraffic()
+					}
 					failure = operator.Run(p, countingDriver{d, tried})
 				})
 				return failure

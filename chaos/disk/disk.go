@@ -120,9 +120,15 @@ func (d *Disk) Remount() error {
 	return d.mount()
 }
 
+// Freeze blocks all writes until Thaw.
+func (d *Disk) Freeze() error { return d.request(freezeRequest, 0) }
+
+// Thaw lets the blocked writes continue.
+func (d *Disk) Thaw() error { return d.request(thawRequest, 0) }
+
 // Stall lets nothing be written for a while.
 func (d *Disk) Stall(during time.Duration) (evidence string, err error) {
-	if err := d.request(freezeRequest, 0); err != nil {
+	if err := d.Freeze(); err != nil {
 		return "", fmt.Errorf("the disk could not be stalled: %w", err)
 	}
 	took := make(chan time.Duration, 1)
@@ -132,7 +138,7 @@ func (d *Disk) Stall(during time.Duration) (evidence string, err error) {
 		took <- time.Since(begin)
 	}()
 	time.Sleep(during)
-	if err := d.request(thawRequest, 0); err != nil {
+	if err := d.Thaw(); err != nil {
 		return "", fmt.Errorf("the disk could not be let go: %w", err)
 	}
 	blocked := <-took

@@ -3,9 +3,12 @@ package actions
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +19,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
+	"supercluster/chaos/disk"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
 	"supercluster/internal/base/fault"
@@ -28,6 +32,9 @@ import (
 
 var sessionToken = regexp.MustCompile(`"session_token":\s*"([^"]+)"`)
 
+// nodes is the size of each region.
+const nodes = 3
+
 // driver implements operator.Driver for one run.
 type driver struct {
 	*fleet.Fleet
@@ -36,23 +43,71 @@ type driver struct {
 	// names has the original name of each region, by its ID and by each name that it has had.
 	names       map[string]string
 	invitations int
+	// dir is the operator's working directory, and credentials are the flags that its commands require.
+	dir         string
+	credentials []string
+	cuts        []operator.Action
+	disks       map[string][]*disk.Disk
+	// repairs has the functions that end the current fault of each region.
+	repairs map[string][]func() error
+	traffic traffic
 }
 
-// start starts the regions, each with its own key for secrets in a directory.
-func (d *driver) start(network *wan.WAN, regions []string, keys string) (err error) {
+// start starts the regions, each with its own key for secrets. A plan with traffic also gets TLS and disks that can fail.
+func (d *driver) start(network *wan.WAN, plan operator.Plan) (err error) {
+	common := procs.Place{Settings: map[string]any{}}
+	if plan.Traffic {
+		if err := errors.Join(d.useTLS(&common, plan.Regions), d.mountDisks(plan)); err != nil {
+			return err
+		}
+	}
 	var sites []fleet.Site
-	for _, name := range regions {
-		key, path := make([]byte, 32), filepath.Join(keys, name)
+	for _, name := range plan.Regions {
+		key, path := make([]byte, 32), filepath.Join(d.dir, name)
 		_, _ = rand.Read(key) // it never fails
 		if err := os.WriteFile(path, base64.StdEncoding.AppendEncode(nil, key), 0o600); err != nil {
 			return err
 		}
-		sites = append(sites, fleet.Site{Name: name, Nodes: 3, Adjust: func(p *procs.Place) {
-			p.Settings = map[string]any{"secrets": map[string]string{"key": path}}
+		sites = append(sites, fleet.Site{Name: name, Nodes: nodes, Adjust: func(p *procs.Place) {
+			p.TLS, p.Settings = common.TLS, maps.Clone(common.Settings)
+			p.Settings["secrets"] = map[string]string{"key": path}
+			if disks := d.disks[name]; disks != nil {
+				p.Data = func(n int) string { return filepath.Join(disks[n].Dir, "data") }
+			}
 		}})
 	}
 	d.Fleet, err = fleet.StartSites(d.ctx, network, d.binary, sites)
 	return err
+}
+
+// useTLS issues the certificates of the servers, the operator and the proxies, which all regions accept.
+func (d *driver) useTLS(p *procs.Place, regions []string) error {
+	for _, line := range []string{"ca", "issue node --host 127.0.0.1", "issue ops", "issue edge"} {
+		if _, err := d.command(strings.Fields("tls " + line + " --out tls")...); err != nil {
+			return err
+		}
+	}
+	ca, err := os.ReadFile(d.pem("ca.pem"))
+	if err != nil {
+		return err
+	}
+	ops, err := tls.LoadX509KeyPair(d.pem("ops.pem"), d.pem("ops.key"))
+	p.TLS = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{ops}, MinVersion: tls.VersionTLS13}
+	p.TLS.RootCAs.AppendCertsFromPEM(ca)
+	operators := []string{"ops"}
+	for _, name := range regions {
+		operators = append(operators, "ops@"+name)
+	}
+	p.Settings["tls"] = map[string]string{"cert": d.pem("node.pem"), "key": d.pem("node.key"), "client-ca": d.pem("ca.pem")}
+	p.Settings["operators"], p.Settings["proxies"] = operators, []string{"edge=default"}
+	d.credentials = d.credentialsOf("ops")
+	return err
+}
+
+func (d *driver) pem(name string) string { return filepath.Join(d.dir, "tls", name) }
+
+func (d *driver) credentialsOf(name string) []string {
+	return []string{"--ca", d.pem("ca.pem"), "--cert", d.pem(name + ".pem"), "--key", d.pem(name + ".key")}
 }
 
 // setUp federates the regions, and sends the secret from the first to the second.
@@ -106,7 +161,7 @@ func (d *driver) region(name string) *fleet.Region {
 // command runs the CLI without the contexts and variables of the user.
 func (d *driver) command(args ...string) (string, error) {
 	cmd := exec.CommandContext(d.ctx, d.binary, args...)
-	cmd.Dir, cmd.Env = d.Group.Dir, []string{"HOME=" + d.Group.Dir}
+	cmd.Dir, cmd.Env = d.dir, []string{"HOME=" + d.dir}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%w: %s", err, out)
@@ -115,6 +170,7 @@ func (d *driver) command(args ...string) (string, error) {
 }
 
 func (d *driver) call(region string, args ...string) (string, error) {
+	args = append(args, d.credentials...)
 	return d.command(append(args, "--server", strings.Join(d.region(region).GRPC, ","), "--timeout", "8s")...)
 }
 
@@ -124,13 +180,23 @@ func (d *driver) Do(a operator.Action) (operator.Result, error) {
 	switch a.Verb {
 	case operator.Restore, operator.Rebuild, operator.Move:
 		return operator.Result{}, d.restart(d.region(a.Region), a)
-	case operator.Partition, operator.Reconnect:
-		for i, x := range d.Regions {
-			for _, y := range d.Regions[i+1:] {
-				d.WAN.Change(x.Name, y.Name, func(l *wan.Line) { l.Cut = a.Verb == operator.Partition && (l.Cut || a.Separates(x.Name, y.Name)) })
-			}
-		}
+	case operator.Partition, operator.CutOneWay:
+		d.setCuts(append(d.cuts, a))
 		return operator.Result{}, nil
+	case operator.Reconnect:
+		d.setCuts(nil)
+		return operator.Result{}, nil
+	case operator.LoseMajority, operator.Stop, operator.StallDisk, operator.FillDisk:
+		return operator.Result{}, d.damage(d.region(a.Region), a)
+	case operator.Recover:
+		return operator.Result{}, d.recover(d.region(a.Region))
+	case operator.FailInstance, operator.MendInstance:
+		d.traffic.failing.Store(a.Region, a.Verb == operator.FailInstance)
+		return operator.Result{}, nil
+	case operator.Deny:
+		if err := d.guard(a); err != nil {
+			return resultOf("", err)
+		}
 	case operator.Invite, operator.Join:
 		invite, accept := "region peer invite --out ", "region peer accept "
 		if a.Verb == operator.Join {

@@ -1,16 +1,18 @@
 // Package actions runs the seeded operator actions of package operator against real regions of three
 // nodes. It acts through the CLI and observes through the API. The regions are connected by UDP
-// proxies on loopback, so it does not require root. Nothing here may be called concurrently.
+// proxies on loopback, so only faults of disks require root. Nothing here may be called concurrently.
 package actions
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
+	"supercluster/chaos/disk"
 	"supercluster/chaos/wan"
 	"supercluster/internal/testutil/operator"
 )
@@ -45,7 +47,7 @@ func Scene(f *flag.FlagSet) func(context.Context) error {
 	}
 }
 
-func run(ctx context.Context, binary string, plan operator.Plan) error {
+func run(ctx context.Context, binary string, plan operator.Plan) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, seedLimit)
 	defer cancel()
 	network, err := wan.NewProxy(plan.Regions...)
@@ -53,21 +55,31 @@ func run(ctx context.Context, binary string, plan operator.Plan) error {
 		return err
 	}
 	defer network.Close()
-	keys, err := os.MkdirTemp("", "supercluster-keys-")
+	dir, err := os.MkdirTemp("", "supercluster-operator-")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(keys) }()
-	d := &driver{ctx: ctx, binary: binary, names: map[string]string{}}
-	if err := d.start(network, plan.Regions, keys); err != nil {
+	defer func() { _ = os.RemoveAll(dir) }()
+	d := &driver{ctx: ctx, binary: binary, dir: dir, names: map[string]string{}}
+	d.disks, d.repairs = map[string][]*disk.Disk{}, map[string][]func() error{}
+	defer func() { err = errors.Join(err, d.close()) }()
+	if err := d.start(network, plan); err != nil {
 		return err
 	}
-	defer d.Close()
 	if err := d.setUp(); err != nil {
 		return fmt.Errorf("cannot federate the regions: %w", err)
 	}
+	if plan.Traffic {
+		if err := d.startTraffic(); err != nil {
+			return fmt.Errorf("cannot start the traffic: %w", err)
+		}
+		defer func() { fmt.Printf("%d of %d requests failed\n", d.traffic.failed, d.traffic.total) }()
+	}
 	if failure := operator.Run(plan, reporting{d}); failure != nil {
 		return fmt.Errorf("%s\n%s", failure, d.logs())
+	}
+	if err := d.awaitReturn(); err != nil {
+		return fmt.Errorf("%w\n%s", err, d.logs())
 	}
 	return nil
 }
@@ -78,18 +90,21 @@ type reporting struct{ *driver }
 
 func (d reporting) Do(a operator.Action) (operator.Result, error) {
 	result, err := d.driver.Do(a)
-	if a.Verb >= operator.MoveHome {
-		fmt.Printf("%s   # error: %v\n", a, result.Err)
+	if a.Verb >= operator.MoveHome || len(d.traffic.edges) > 0 {
+		fmt.Printf("%s %s   # error: %v\n", time.Now().Format(time.StampMilli), a, result.Err)
 	}
 	return result, err
 }
 
-// logs returns the end of each server's log.
+// logs returns the end of the log of each server and proxy.
 func (d *driver) logs() (text string) {
 	for _, r := range d.Regions {
 		for _, p := range r.Servers {
 			text += fmt.Sprintf("\nlog of %s:\n%s\n", p.Name, p.Tail())
 		}
+	}
+	for _, e := range d.traffic.edges {
+		text += fmt.Sprintf("\nlog of %s:\n%s\n", e.Name, e.Tail())
 	}
 	return text
 }

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -32,6 +33,15 @@ const (
 	TakeOver // Peer is the lost region; Force
 	Retire   // Peer is the new home
 	Join     // Peer joins with an invitation that shares the tenant
+
+	LoseMajority // kills all servers but one
+	Stop         // stops the processes without ending them; OnlyLeader
+	StallDisk    // OnlyLeader
+	FillDisk     // leaves little enough space to raise the alarm, or none with Force
+	Recover      // ends one of the four faults above
+	CutOneWay    // loses the packets to Peer, or to all regions if it is empty; Reconnect ends it
+	FailInstance // the instance of Service fails its requests and its check
+	MendInstance
 	verbCount
 )
 
@@ -44,6 +54,7 @@ type Action struct {
 	Name         string
 	Force        bool
 	NewAddresses bool
+	OnlyLeader   bool
 	// Pause is the time between the action and the next check.
 	Pause time.Duration
 }
@@ -103,6 +114,11 @@ func (a Action) Separates(x, y string) bool {
 	return a.Region == x && (a.Peer == y || a.Peer == "") || a.Region == y && (a.Peer == x || a.Peer == "")
 }
 
+// Drops reports whether a partition or a one-way cut loses the packets from one region to another.
+func (a Action) Drops(from, to string) bool {
+	return a.Separates(from, to) && (a.Verb == Partition || a.Region == from)
+}
+
 // BackupDir returns the directory that Backup writes and Restore reads.
 func (a Action) BackupDir() string { return "backup-" + a.Region + "-" + a.Name }
 
@@ -132,6 +148,22 @@ func (a Action) String() string {
 		return prompt + "federation invite --share default --out invitation\n" + a.Peer + "$ supercluster federation join invitation"
 	case Wait:
 		return "# wait"
+	case LoseMajority:
+		return "# kill all servers of " + a.Region + " but one"
+	case Stop:
+		return fmt.Sprintf("# send SIGSTOP to the servers of %s (only the leader: %t)", a.Region, a.OnlyLeader)
+	case StallDisk:
+		return fmt.Sprintf("# stall the disks of %s (only the leader's: %t)", a.Region, a.OnlyLeader)
+	case FillDisk:
+		return fmt.Sprintf("# fill the disks of %s (completely: %t)", a.Region, a.Force)
+	case Recover:
+		return "# repair the servers of " + a.Region
+	case CutOneWay:
+		return "# drop the packets from " + a.Region + " to " + cmp.Or(a.Peer, "all regions")
+	case FailInstance:
+		return "# the instance in " + a.Region + " fails"
+	case MendInstance:
+		return "# the instance in " + a.Region + " works"
 	default:
 		return prompt + strings.Join(a.Args(), " ")
 	}

@@ -20,6 +20,9 @@ const (
 	ShowsWrites      Rule = "an acknowledged write is visible to its session"
 	HasOneHome       Rule = "no planned move leaves two writable homes"
 	KeepsLastChanges Rule = "after a takeover, the last change of a record is in the new home or listed as superseded"
+	ServesRequests   Rule = "while a healthy, reachable instance exists, requests succeed again within 15 s"
+	EnforcesDenies   Rule = "a deny that has reached a surviving region reaches all clients, and never opens"
+	AllowsTakeover   Rule = "a region that cannot commit can be taken over"
 	Converges        Rule = "the regions converge"
 	Runs             Rule = "the regions start and respond"
 )

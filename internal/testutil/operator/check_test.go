@@ -102,7 +102,7 @@ func TestGenerate_TenSeedsUseEveryVerb(t *testing.T) {
 		}
 	}
 	for seed := range uint64(10) {
-		for _, a := range Generate(FirstMoveSeed+seed, true).Actions {
+		for _, a := range append(Generate(FirstMoveSeed+seed, true).Actions, Generate(FirstOutageSeed+seed, true).Actions...) {
 			if a.Verb >= MoveHome {
 				used[a.Verb] = true
 			}

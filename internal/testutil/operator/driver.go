@@ -27,6 +27,25 @@ type Driver interface {
 	// Read reads a config entry with a session token, and waits for at most the given time.
 	Read(region, name, token string, wait time.Duration) Reading
 	Sleep(d time.Duration)
+	// Responses returns what the clients of a plan with traffic have received since the last call, in the order of each client.
+	// From then on, they also send requests that the denies of these services must refuse.
+	Responses(services []string) []Response
+}
+
+// Service has a checked instance in each region of a plan with traffic.
+const Service = "shop"
+
+// Response is the outcome of a client's request to Service.
+type Response struct {
+	// Client is unique. It uses the servers of Region if it can, and otherwise those of the plan's first usable region.
+	Client, Region string
+	// Guard is the name of the deny that covers the request, if any.
+	Guard string
+	Sent  time.Time
+	// Refused is set if a deny took effect, and Forwarded if an instance received the request.
+	Refused, Forwarded bool
+	// Err is nil if a working instance responded.
+	Err error
 }
 
 // Result is the outcome of an action.

@@ -21,6 +21,8 @@ const (
 type Plan struct {
 	Regions []string
 	Actions []Action
+	// Traffic is set if the driver must run Service and its clients.
+	Traffic bool
 }
 
 type generator struct {
@@ -32,11 +34,14 @@ type generator struct {
 	waited   bool
 }
 
-// Generate returns the plan of a seed, with three regions if it is odd and four if it is even. It
-// withdraws Secret only if secrets is set.
+// Generate returns the plan of a seed, with three regions if it is odd and four if it is even. From
+// FirstOutageSeed, it has three, or two for every fifth seed. It withdraws Secret only if secrets is set.
 func Generate(seed uint64, secrets bool) Plan {
 	g := &generator{random: rand.New(rand.NewPCG(seed, 0)), secrets: secrets, backups: map[string][]string{}}
 	g.Regions = []string{"eu", "us", "ap", "sa"}[:4-seed%2]
+	if g.Traffic = seed >= FirstOutageSeed; g.Traffic {
+		g.Regions = g.Regions[:2+min(seed%5, 1)]
+	}
 	// The opening gives every region something to lose, and a backup that lacks some of it.
 	g.add(Action{Verb: Write, Region: "eu", Name: "app/a"})
 	g.add(Action{Verb: Write, Region: "us", Name: "us/a", Pause: time.Second})
@@ -45,6 +50,9 @@ func Generate(seed uint64, secrets bool) Plan {
 	}
 	g.add(Action{Verb: Write, Region: "eu", Name: "app/b"})
 	g.add(Action{Verb: Deny, Region: "eu", Name: g.unique("db"), Pause: time.Second})
+	if g.Traffic {
+		return g.withOutages(seed)
+	}
 	for end := len(g.Actions) + randomActions; len(g.Actions) < end; {
 		g.next()
 		if last := &g.Actions[len(g.Actions)-1]; last.Pause == 0 {
@@ -226,7 +234,7 @@ func Shrink(p Plan, f *Failure, run func(Plan) *Failure) (Plan, *Failure) {
 	p.Actions = p.Actions[:f.Steps]
 	for size := max(len(p.Actions)/4, 1); size > 0; size /= 2 {
 		for end := len(p.Actions); end > 0; end = min(end-size, len(p.Actions)) {
-			shorter := Plan{p.Regions, slices.Delete(slices.Clone(p.Actions), max(end-size, 0), end)}
+			shorter := Plan{p.Regions, slices.Delete(slices.Clone(p.Actions), max(end-size, 0), end), p.Traffic}
 			if again := run(shorter); again != nil && again.Rule == f.Rule {
 				p.Actions, f = shorter.Actions[:again.Steps], again
 			}

@@ -5,10 +5,15 @@ import "time"
 // repairRounds bounds how often the operator looks at the regions and acts.
 const repairRounds = 12
 
-// repair ends the partitions, acts on what the regions report until they have converged, and checks
+// repair ends the faults, acts on what the regions report until they have converged, and checks
 // that a write to each home reaches all of them. It never accepts a loss, because a region that
 // reaches all its peers must heal by itself.
 func (r *runner) repair() {
+	for _, region := range r.regions {
+		if r.traffic.down(region) {
+			r.step(Action{Verb: Recover, Region: region})
+		}
+	}
 	r.step(Action{Verb: Reconnect, Pause: time.Second})
 	r.await(settleTime)
 	for round := 0; round < repairRounds && r.failure == nil && r.divergence() != ""; round++ {

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 // runner is one run of a plan. After the first failure, its methods do nothing.
 type runner struct {
 	*model
+	traffic  *traffic
 	driver   Driver
 	commands []string
 	failure  *Failure
@@ -20,6 +22,7 @@ type runner struct {
 // Run applies a plan and repairs the federation. It returns the first violation, or nil.
 func Run(p Plan, d Driver) *Failure {
 	r, steps := &runner{model: newModel(p.Regions), driver: d}, 0
+	r.traffic = newTraffic(r.model)
 	r.log("# %s are peers with linked tenants; the prefixes and their homes are %q", strings.Join(p.Regions, ", "), Placements())
 	r.states = r.observe()
 	for ; steps < len(p.Actions) && r.failure == nil; steps++ {
@@ -50,9 +53,16 @@ func (r *runner) fail(f *Failure) {
 
 // resolve sends a write to the home that its region names, and reports whether an action applies.
 func (r *runner) resolve(a Action) (Action, bool) {
-	switch a.Verb {
-	case Write, Delete, Deny:
+	if a.Verb == Write || a.Verb == Delete || a.Verb == Deny {
 		a.Region = r.states[a.Region].Homes[prefixOf(a.Name)]
+	}
+	if r.traffic.down(a.Region) || r.traffic.down(a.Peer) && a.Verb != TakeOver {
+		return a, a.Verb >= Recover
+	}
+	switch a.Verb {
+	case Recover:
+		return a, false
+	case Write, Delete, Deny:
 		return a, r.states[a.Region] != nil && r.states[a.Region].Homes[prefixOf(a.Name)] == a.Region
 	case Restore:
 		_, saved := r.backups[a.BackupDir()]
@@ -73,6 +83,7 @@ func (r *runner) step(a Action) {
 	if r.failure != nil {
 		return
 	}
+	mustAdopt := a.Verb == TakeOver && r.traffic.mustAdopt(a, time.Now())
 	if a.Verb != Wait {
 		r.do(a)
 	}
@@ -88,11 +99,15 @@ func (r *runner) step(a Action) {
 		r.driver.Sleep(min(left, interval))
 		if states := r.observe(); r.failure == nil {
 			r.fail(r.check(states))
+			r.fail(r.traffic.check(r.driver.Responses(r.deniedServices()), time.Now()))
 		}
 		if left -= interval; left <= 0 {
 			r.fail(r.afterPause(a.Pause, before))
 			break
 		}
+	}
+	if mustAdopt && slices.Contains(slices.Collect(maps.Values(r.states[a.Region].Homes)), a.Peer) {
+		r.fail(violated(AllowsTakeover, "%s is still a home in %s", a.Peer, a.Region))
 	}
 	r.readSessions(false)
 }
@@ -106,6 +121,7 @@ func (r *runner) do(a Action) {
 	}
 	if result.Err == nil || result.Uncertain || a.Verb == Retire { // a retirement can fail after some of its steps
 		r.apply(a, result)
+		r.traffic.apply(a, time.Now())
 	}
 	r.fail(r.checkWritable(result.Writable))
 	if result.Err != nil {
@@ -119,6 +135,12 @@ func (r *runner) do(a Action) {
 func (r *runner) observe() map[string]*State {
 	states := map[string]*State{}
 	for _, region := range r.regions {
+		if r.traffic.down(region) { // it keeps its last state
+			last := *r.states[region]
+			last.Writable = nil
+			states[region] = &last
+			continue
+		}
 		s, err := r.driver.Observe(region, r.deniedServices())
 		if err != nil {
 			r.fail(violated(Runs, "cannot read the state of %s: %v", region, err))
@@ -140,7 +162,9 @@ func (r *runner) readSessions(converged bool) {
 		}
 		done[v.Name] = true
 		for _, region := range r.regions {
-			r.fail(r.checkReading(region, v, r.driver.Read(region, v.Name, v.token, wait), converged))
+			if !r.traffic.down(region) {
+				r.fail(r.checkReading(region, v, r.driver.Read(region, v.Name, v.token, wait), converged))
+			}
 		}
 	}
 }
