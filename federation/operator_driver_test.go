@@ -145,6 +145,9 @@ func writablePrefixes(s *site) (all []string) {
 }
 
 func (d *worldDriver) write(s *site, op record.TxnOp) operator.Result {
+	if err := s.fed().Gate().AwaitPeers(d.t.Context(), writing(op)); err != nil {
+		return operator.Result{Err: err}
+	}
 	result, err := s.store.apply(writing(op))
 	if err != nil {
 		return operator.Result{Err: err}
@@ -203,6 +206,7 @@ func (d *worldDriver) restart(s *site, a operator.Action) error {
 		}
 		s.store.Restore(rows)
 	case operator.Rebuild:
+		s.founder = true
 		s.store.Restore(state.NewMemory())
 		s.do(record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: s.id, Name: s.name}})
 		s.do(record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.FeatureLevel}})

@@ -105,6 +105,9 @@ func (d *worldDriver) request(from *site) error {
 	order := append([]*site{from}, d.regions...)
 	at := slices.IndexFunc(order, func(s *site) bool {
 		_, down := d.traffic.faults[s]
+		if !down && s.fed().Gate().Enroll(d.t.Context(), from.name) { // as xDS does for a client that has state
+			s.fed().Gate().Suspect(d.t.Context())
+		}
 		phase, _ := s.fed().Gate().Phase()
 		return !down && !phase.Recovering()
 	})

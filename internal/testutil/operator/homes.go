@@ -44,7 +44,7 @@ func (m *model) takeOver(a Action, r Result) {
 		if r.Err == nil && m.states[a.Region].Homes[p.Prefix] == a.Peer {
 			m.displaced[placeIn{a.Peer, p.Prefix}] = true
 			for _, v := range m.versions {
-				if prefixOf(v.Name) == p.Prefix && !v.forfeited {
+				if prefixOf(v.Name) == p.Prefix && (!v.forfeited || m.held[a.Peer][v.Name] == v) {
 					m.owe(a.Peer, v)
 				}
 			}
