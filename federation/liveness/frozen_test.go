@@ -91,9 +91,9 @@ var frozenScenarios = map[string]func(r *run){
 		r.prefers(3)
 	},
 	"flapping delays the return, unless the other region freezes": func(r *run) {
-		for _, hold := range []time.Duration{2, 4, 8, 16} {
+		for _, hold := range []int{2, 4, 8, 16} {
 			r.feeds(2, false, Frozen)
-			r.feeds(2, true, hold*time.Second)
+			r.feeds(2, true, time.Duration(hold)*time.Second)
 			r.want("fu")
 			r.pass(stepEvery)
 			r.want("uu")

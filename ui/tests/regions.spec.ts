@@ -123,8 +123,12 @@ test("a move is confirmed after its dry run", async ({ page }) => {
 
   await page.getByRole("link", { name: "Readiness" }).click();
   const alone = page.getByRole("row", { name: /Services that run nowhere else/ });
-  await alone.locator("summary").click();
-  await expect(alone.getByText("near-only")).toBeVisible();
+  // The instance of web in dc1 is in maintenance, so web depends on dc2.
+  for (const [column, service] of ["near-only", "web"].entries()) {
+    const names = alone.locator("details").nth(column);
+    await names.locator("summary").click();
+    await expect(names.getByText(service)).toBeVisible();
+  }
   await review(page, "homes-readiness");
 });
 
