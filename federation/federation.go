@@ -152,7 +152,7 @@ func New(cfg Config) (*Federation, error) {
 	}
 	f.gate = f.newGate()
 	l := cfg.Link
-	l.Server = f.gate.Observe(l.Server)
+	f.gate.Observe(&l)
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}
 	l.Accept, l.Join, l.Level, l.Log, l.Meter = f.accept, f.admission.Join, record.FeatureLevel, cfg.Log, cfg.Meter
 	var err error

@@ -1,9 +1,13 @@
 package federation
 
 import (
+	"context"
+	"crypto/tls"
+	"errors"
 	"testing"
 	"time"
 
+	"supercluster/federation/link"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/outdated"
 	"supercluster/internal/testutil/bubble"
@@ -73,6 +77,8 @@ func TestGate_NoPeerResponds(t *testing.T) {
 			t.Fatalf("the write returned %v after %v", err, time.Since(began))
 		}
 		node.reachesPhase(outdated.Current)
+		node.fed.Gate().Suspect(t.Context()) // the write has not accepted the data
+		node.reachesPhase(outdated.Unconfirmed)
 
 		a.comesBack(a.store.pin())
 		node.reachesPhase(outdated.Unconfirmed)
@@ -146,8 +152,60 @@ func TestGate_NewRegion(t *testing.T) {
 		if !first.fed.Gate().Enroll(t.Context(), "edge") || second.fed.Gate().Enroll(t.Context(), "edge") {
 			t.Error("a client must be unknown exactly once")
 		}
+		if !first.fed.Gate().Blank() {
+			t.Error("the region does not wait for former peers")
+		}
+		stranger := link.Config{Client: first.fed.cfg.Link.Client, Server: &tls.Config{
+			VerifyConnection: func(tls.ConnectionState) error { return errors.New("untrusted") },
+		}}
+		first.fed.Gate().Observe(&stranger)
+		if stranger.Server.VerifyConnection(tls.ConnectionState{}) == nil {
+			t.Error("a stranger was accepted")
+		}
+		a.refuses(func(*record.Op) error { return context.DeadlineExceeded })
+		first.fed.Gate().Enroll(t.Context(), "unlucky")
+		a.refuses(nil)
+
+		time.Sleep(11 * time.Minute)      // virtual
+		second.reachesPhase(outdated.New) // nobody has used it
+		if first.fed.Gate().Blank() || second.fed.Gate().Enroll(t.Context(), "unlucky") {
+			t.Error("the region still waits for peers, or has forgotten a client")
+		}
+		a.put(config("app/a"), "1")
+		a.put(config("app/a"), "2")
 		time.Sleep(10 * time.Minute) // virtual
 		second.reachesPhase(outdated.Current)
 		a.start("n3").reachesPhase(outdated.Current)
+	})
+}
+
+func (s *site) refuses(refuse func(*record.Op) error) {
+	s.store.mu.Lock()
+	defer s.store.mu.Unlock()
+	s.store.refuse = refuse
+}
+
+// A directory that was copied right after the first join still has the record of a new region.
+func TestGate_OldCopyOfANewRegion(t *testing.T) {
+	withRecovery(t, func(t *testing.T, _ *world, a, _, _ *site) {
+		key := record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "founding"}
+		put := record.TxnOp{Type: record.TxnPut, Key: key, Value: []byte(`{"history":"history"}`)}
+		if _, err := a.store.apply(record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: key.Shard, Then: []record.TxnOp{put}}}); err != nil {
+			t.Fatal(err)
+		}
+		a.founder = true
+		a.comesBack(a.store.pin())
+		a.servers[0].reachesPhase(outdated.Unconfirmed)
+	})
+}
+
+func TestGate_AbsenceEndsTheConfirmation(t *testing.T) {
+	withRecovery(t, func(_ *testing.T, w *world, a, _, _ *site) {
+		a.servers[0].reachesPhase(outdated.Current)
+		w.isolate(a, true)
+		a.store.Elect("")
+		time.Sleep(5 * time.Second) // virtual
+		a.store.Elect("n1")
+		a.servers[0].reachesPhase(outdated.Unconfirmed)
 	})
 }

@@ -32,10 +32,10 @@ func (r gatedRegion) Propose(ctx context.Context, op record.Op) (record.Result, 
 	return r.Region.Propose(ctx, op)
 }
 
-// incomplete reports whether the region is known to lack records.
+// incomplete reports whether the region is known to lack records, or is about to find out.
 func (r gatedRegion) incomplete() bool {
 	phase, _ := r.Gate().Phase()
-	return phase.Incomplete()
+	return phase.Incomplete() || r.Gate().Blank()
 }
 
 // founds reports whether this node is about to create a region without data. It must be called before the region runs.

@@ -8,8 +8,12 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/outdated"
 )
+
+// blankPoll is how often a read checks whether a region without data has turned out to be new.
+const blankPoll = 50 * time.Millisecond
 
 var errRecovering = endpoint.Errorf(http.StatusServiceUnavailable,
 	"The region is recovering, and may have older data than the client: see `supercluster federation status`")
@@ -53,6 +57,11 @@ func (h *consulHandler) guardRead(
 			services && p.Doubtful() && r.Index > max(1, h.s.cfg.Region.Freshness().Positions.Data)
 	}
 	return func(ctx context.Context) error {
+		for (services || r.Index > 1) && gate.Blank() {
+			if !lifecycle.Sleep(ctx, blankPoll) {
+				return errRecovering
+			}
+		}
 		phase, _ := gate.Phase()
 		if r.Index > 0 && withheld(phase) { // many clients forget their index after an error, so it comes as late as possible
 			began := time.Now()

@@ -25,7 +25,7 @@ const (
 
 // check consults the peers, or asks the leader about that, if the phase requires it.
 func (g *Gate) check(ctx context.Context) {
-	if g.is(outdated.Current) {
+	if g.is(outdated.Current) && !g.Unverified() {
 		return
 	}
 	g.mu.Lock()

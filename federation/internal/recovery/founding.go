@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"hash/crc64"
 	"slices"
@@ -18,13 +17,13 @@ import (
 
 // A region that was wiped starts exactly like a new one. Only others can tell them apart: a client that has state which
 // the region never sent, or a region that dials it as a peer. Both retry within seconds, so a region that has met
-// neither after some time, or after many new clients, is new.
+// neither after some time in use, or after many new clients, is new.
 const (
 	probation  = 10 * time.Minute
 	maxClients = 128
-	// joinWithin allows for an inviting region, which dials a moment before the join is complete here.
-	joinWithin = 2 * time.Second
-	editWithin = 5 * time.Second
+	// redialWithin is the time in which running peers find a region that has started again.
+	redialWithin = 10 * time.Second
+	editWithin   = 5 * time.Second
 )
 
 // founding is the stored state of a region that may have existed before. It is zero once that is settled.
@@ -120,33 +119,60 @@ func settle(f *founding, _ bool) bool {
 
 // Enroll implements outdated.Gate.
 func (g *Gate) Enroll(ctx context.Context, client string) (unknown bool) {
-	if !lifecycle.Await(ctx, g.loaded) || !g.is(outdated.New) {
+	if !lifecycle.Await(ctx, g.loaded) || g.is(outdated.Current) || g.is(outdated.Empty) {
 		return false
 	}
 	hash := crc64.Checksum([]byte(client), crc64.MakeTable(crc64.ECMA))
-	if f, err := g.read(); err == nil && slices.Contains(f.founding.Clients, hash) {
+	f, err := g.read()
+	if err != nil || !f.founding.open() || slices.Contains(f.founding.Clients, hash) {
 		return false
 	}
-	unknown = true
-	g.logFailure(g.edit(ctx, func(f *founding, _ bool) bool {
+	g.mu.Lock()
+	served := slices.Contains(g.unstored, hash)
+	g.mu.Unlock()
+	return !served && g.storeClient(ctx, hash)
+}
+
+// storeClient adds a client to the record, and reports whether it was missing. After a failure, review tries again.
+// Otherwise the client's next stream would count as evidence against the region that has served it.
+func (g *Gate) storeClient(ctx context.Context, hash uint64) bool {
+	unknown := true
+	err := g.edit(ctx, func(f *founding, _ bool) bool {
 		unknown = f.open() && !slices.Contains(f.Clients, hash)
 		if !unknown || f.Empty {
 			return false
 		}
 		f.Clients = append(f.Clients, hash)
 		return len(f.Clients) <= maxClients || settle(f, true)
-	}))
+	})
+	g.logFailure(err)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.unstored = slices.DeleteFunc(g.unstored, func(other uint64) bool { return other == hash })
+	if err != nil && len(g.unstored) <= maxClients {
+		g.unstored = append(g.unstored, hash)
+	}
 	return unknown
+}
+
+// retryClient stores one of the clients for which that has failed.
+func (g *Gate) retryClient(ctx context.Context) {
+	g.mu.Lock()
+	waiting := slices.Clone(g.unstored)
+	g.mu.Unlock()
+	if len(waiting) > 0 {
+		g.storeClient(ctx, waiting[0])
+	}
 }
 
 // Suspect implements outdated.Gate.
 func (g *Gate) Suspect(ctx context.Context) {
 	switch {
+	case g.Unverified() && !g.is(outdated.Checking):
+		g.logFailure(g.announce(ctx, contradicted))
 	case g.is(outdated.New):
 		g.update(func() { g.suspected = true })
 		g.storeSuspicion(ctx)
-	case g.is(outdated.Unconfirmed):
-		g.logFailure(g.announce(ctx, contradicted))
 	}
 }
 
@@ -159,10 +185,11 @@ func (g *Gate) storeSuspicion(ctx context.Context) {
 }
 
 // review stores the evidence against a new region, or ends its probation without any.
-func (g *Gate) review(ctx context.Context, uptime time.Duration) {
+func (g *Gate) review(ctx context.Context) {
 	if g.is(outdated.Current) && (g.warned || !g.wasDialed()) {
 		return
 	}
+	g.retryClient(ctx)
 	switch f, err := g.read(); {
 	case err != nil || f.founding.Empty:
 	case !f.founding.open():
@@ -170,9 +197,11 @@ func (g *Gate) review(ctx context.Context, uptime time.Duration) {
 			g.here.Log.Warn(dialedSummary, "command", inviteCommand)
 		}
 		g.warned = g.wasDialed()
-	case !f.peered && (g.is(outdated.Empty) || g.wasDialed()):
+	case !f.peered && (g.is(outdated.Empty) || g.wasRecognized()):
 		g.storeSuspicion(ctx)
-	case uptime > probation && g.is(outdated.New):
+	case g.unused():
+		g.unusedAt = time.Now()
+	case time.Since(g.unusedAt) > probation && g.is(outdated.New):
 		g.logFailure(g.edit(ctx, func(f *founding, _ bool) bool { return !f.Empty && settle(f, true) }))
 	}
 }
@@ -183,24 +212,21 @@ func (g *Gate) logFailure(err error) {
 	}
 }
 
-// Observe returns a copy of the TLS configuration of the federation port that reports rejected certificates to the gate.
-// A region sends its certificate only after it has verified this one as its peer.
-func (g *Gate) Observe(server *tls.Config) *tls.Config {
-	if server == nil || server.VerifyConnection == nil || g.cfg.History == nil {
-		return server
+// Blank implements outdated.Gate.
+func (g *Gate) Blank() bool {
+	if !g.cfg.Founder || g.is(outdated.Current) {
+		return false
 	}
-	observed := server.Clone()
-	observed.VerifyConnection = func(s tls.ConnectionState) error {
-		err := server.VerifyConnection(s)
-		if err != nil {
-			g.dialed.CompareAndSwap(0, time.Now().UnixNano())
-		}
-		return err
+	select {
+	case <-g.loaded:
+		return g.is(outdated.New) && time.Since(g.began) < redialWithin && g.unused()
+	default:
+		return g.unused()
 	}
-	return observed
 }
 
-func (g *Gate) wasDialed() bool {
-	at := g.dialed.Load()
-	return at != 0 && time.Since(time.Unix(0, at)) > joinWithin
+// unused reports whether no client has written anything. The first revision creates the default tenant.
+func (g *Gate) unused() bool {
+	at, err := g.here.Positions()
+	return err == nil && at.Data <= 1
 }

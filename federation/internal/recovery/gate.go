@@ -56,25 +56,31 @@ type Gate struct {
 	// loaded is closed when the first phase is known. editing serializes this node's changes to the founding record.
 	loaded, editing chan struct{}
 
-	phase    atomic.Pointer[published]
-	present  atomic.Int64 // when the node last ran with a leader, by the wall clock, which also counts a suspension
-	dialed   atomic.Int64 // when an unknown region first connected, or 0
-	started  atomic.Uint64
-	followed atomic.Uint64
+	phase      atomic.Pointer[published]
+	present    atomic.Int64 // when the node last ran with a leader, by the wall clock, which also counts a suspension
+	dialed     atomic.Int64 // when an unknown region first connected, or 0
+	recognized atomic.Int64 // the same for one that has shown that it was a peer
+	started    atomic.Uint64
+	followed   atomic.Uint64
+	unverified atomic.Bool // the opposite of confirmed
 
 	// warned is set once Run has logged that an unknown region connects.
 	warned bool
+	// began is when loaded was closed, and unusedAt when Run last saw the region without data.
+	began, unusedAt time.Time
 
 	mu sync.Mutex
 	// The node must consult its peers while checked is less than doubts.
 	doubts, checked uint64
 	// behind is set from the start of a healing until the imports have caught up after it.
 	behind bool
-	// confirmed is set once a peer has responded since the region started, or its data was accepted without one.
-	// contradicted is set if a client had other data before that.
-	confirmed, contradicted bool
+	// confirmed is set once a peer has responded since the start or the last absence, or the data was accepted without one.
+	// contradicted is set if a client had other data before that, and written if the configuration has changed.
+	confirmed, contradicted, written bool
 	// suspected is set while evidence against a new region waits to be stored.
 	suspected bool
+	// unstored are the clients that this node has failed to add to the founding record.
+	unstored []uint64
 }
 
 type published struct {
@@ -100,6 +106,9 @@ func (g *Gate) Phase() (outdated.Phase, <-chan struct{}) {
 
 func (g *Gate) is(phase outdated.Phase) bool { return g.phase.Load().phase == phase }
 
+// Unverified implements outdated.Gate.
+func (g *Gate) Unverified() bool { return g.unverified.Load() }
+
 // StartRevision implements outdated.Gate.
 func (g *Gate) StartRevision() uint64 { return g.started.Load() }
 
@@ -118,6 +127,7 @@ func (g *Gate) Run(ctx context.Context) error {
 	}
 	g.present.Store(time.Now().UnixNano())
 	g.refresh()
+	g.began, g.unusedAt = time.Now(), time.Now()
 	close(g.loaded)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -127,9 +137,9 @@ func (g *Gate) Run(ctx context.Context) error {
 			lifecycle.Wake(g.wake)
 		}
 	})
-	for began := time.Now(); ; {
+	for {
 		g.check(ctx)
-		g.review(ctx, time.Since(began))
+		g.review(ctx)
 		if !lifecycle.Await(ctx, g.wake) {
 			return nil
 		}
@@ -190,10 +200,15 @@ func (g *Gate) refresh() (pending bool) {
 	if g.absent() || f.fenced {
 		g.doubts++
 	}
+	if g.absent() && led { // it may have been taken over meanwhile
+		g.confirmed, g.written = false, false
+	}
 	g.behind = g.behind || f.fenced
 	if peers, _ := g.cfg.Peers.List(); len(peers) == 0 && !f.fenced {
 		g.checked, g.confirmed, g.behind = g.doubts, true, false
 	}
+	g.contradicted = g.contradicted && !g.confirmed
+	g.unverified.Store(!g.confirmed)
 	g.publish(g.phaseOf(f, led || !g.absent()))
 	if led { // only now, because AwaitPeers reads the phase after this time
 		g.present.Store(time.Now().UnixNano())
@@ -210,10 +225,10 @@ func (g *Gate) phaseOf(f facts, led bool) outdated.Phase {
 		return outdated.Healing
 	case g.checked < g.doubts && led:
 		return outdated.Checking
+	case !g.confirmed && (g.contradicted || !g.written):
+		return outdated.Unconfirmed
 	case f.founding.open():
 		return outdated.New
-	case !g.confirmed:
-		return outdated.Unconfirmed
 	}
 	return outdated.Current
 }

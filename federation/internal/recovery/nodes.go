@@ -24,6 +24,7 @@ const (
 	leaderPending     byte = 0
 	leaderUnconfirmed byte = 1
 	leaderConfirmed   byte = 2
+	leaderWritten     byte = 3
 )
 
 // Handle serves noderpc.Recovery.
@@ -42,19 +43,22 @@ func (g *Gate) Handle(ctx context.Context, _ string, payload []byte) ([]byte, er
 		return []byte{leaderPending}, nil
 	case g.confirmed:
 		return []byte{leaderConfirmed}, nil
+	case g.written && !g.contradicted:
+		return []byte{leaderWritten}, nil
 	}
 	return []byte{leaderUnconfirmed}, nil
 }
 
 // note handles an event. After a write, a client that differs from the region may simply be behind it, so the region
-// stops comparing unless it has already found one.
+// compares only protection, unless it has already found one.
 func (g *Gate) note(event byte) {
 	g.update(func() {
 		if event == contradicted && !g.contradicted && !g.confirmed {
 			g.contradicted = true
 			g.here.Log.Error(unconfirmedSummary, "command", linksCommand)
 		}
-		g.confirmed = g.confirmed || event == accepted || event == written && !g.contradicted
+		g.confirmed = g.confirmed || event == accepted
+		g.written = g.written || event == written
 	})
 }
 
@@ -94,5 +98,8 @@ func (g *Gate) askLeader(ctx context.Context) (confirmed, done bool) {
 	}
 	g.mu.Unlock()
 	reply, err := g.callLeader(ctx, event)
+	if err == nil && reply == leaderWritten {
+		g.note(written)
+	}
 	return reply == leaderConfirmed, err == nil && reply != leaderPending
 }

@@ -12,7 +12,7 @@ const (
 	remedy = "; to recover its records, create an invitation in a former peer and run `supercluster region peer accept` here, " +
 		"or restore a backup; to continue without them, run `supercluster region unfence`"
 	emptySummary = "this region started empty, but peers or clients know it from before, so running clients keep their state" + remedy
-	// dialedSummary is for a region whose probation is over, or whose backup predates its first peer.
+	// dialedSummary is for a region whose probation is over, whose dialer is unproven, or whose backup predates its first peer.
 	dialedSummary = "this region has no peers, but another region connects to it as a peer, so it may have lost its data" + remedy
 	inviteCommand = "supercluster region peer invite --server PEER"
 

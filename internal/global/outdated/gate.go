@@ -16,7 +16,7 @@ const (
 	Current Phase = iota
 	// New means that the region has just started without data. It may have existed before.
 	New
-	// Unconfirmed means that no peer has responded since the region started. Its data may be an old copy.
+	// Unconfirmed means that no peer has responded since the region started or was absent. Its data may be an old copy.
 	Unconfirmed
 	// Checking means that the region is asking its peers what it has missed. This takes a few seconds.
 	Checking
@@ -49,6 +49,11 @@ type Gate interface {
 	Enroll(ctx context.Context, client string) (unknown bool)
 	// Suspect reports a client whose state the region does not have. A New region becomes Empty.
 	Suspect(ctx context.Context)
+	// Unverified reports whether neither a peer nor an operator has confirmed the data. A write ends the phase Unconfirmed,
+	// but not this, and Suspect then returns to that phase.
+	Unverified() bool
+	// Blank reports whether a New region has no data yet, and started so recently that its former peers may not have found it.
+	Blank() bool
 	// StartRevision returns the data revision at which this node started.
 	StartRevision() uint64
 }
@@ -66,6 +71,8 @@ type open struct{}
 func (open) Phase() (Phase, <-chan struct{})     { return Current, nil }
 func (open) Enroll(context.Context, string) bool { return false }
 func (open) Suspect(context.Context)             {}
+func (open) Unverified() bool                    { return false }
+func (open) Blank() bool                         { return false }
 func (open) StartRevision() uint64               { return 0 }
 
 // Await waits while the phase meets a condition, or until ctx ends. It returns the last phase.
