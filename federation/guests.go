@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"slices"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
@@ -32,6 +33,20 @@ func (f *Federation) SameHomes(v *registry.View, in registry.NamespaceKey, peer 
 		return false, nil
 	}
 	return f.adopter.SameHomes(adoption.Space{Tenant: tenant, Namespace: namespace}, peer)
+}
+
+// HasWrites reports whether this region has all that the homes of a namespace had written by some time. f can be nil.
+func (f *Federation) HasWrites(v *registry.View, in registry.NamespaceKey, by time.Time) (bool, error) {
+	tenant, namespace, ok := v.NamespaceIDs(in.Tenant, in.Namespace)
+	if f == nil || !ok {
+		return true, nil
+	}
+	ageOf := f.Ages()
+	homes, err := f.adopter.RemoteHomes(adoption.Space{Tenant: tenant, Namespace: namespace})
+	return !slices.ContainsFunc(homes, func(home [16]byte) bool {
+		age, known := ageOf(home)
+		return !known || age >= time.Since(by)
+	}), err
 }
 
 // PublishSelfContained updates self_contained_tenants in this region's document, unless the region is healing.

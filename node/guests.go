@@ -54,3 +54,8 @@ func (l *late) HasCopy(v *registry.View, in registry.NamespaceKey, peer [16]byte
 func (l *late) SameHomes(v *registry.View, in registry.NamespaceKey, peer [16]byte) (bool, error) {
 	return l.federation.SameHomes(v, in, peer)
 }
+
+// HasWrites implements guests.Copies.
+func (l *late) HasWrites(v *registry.View, in registry.NamespaceKey, by time.Time) (bool, error) {
+	return l.federation.HasWrites(v, in, by)
+}

@@ -39,6 +39,8 @@ type client struct {
 	otherName string
 	// failsOver is set if it tries another region after a rejection.
 	failsOver bool
+	// onlyRenews is set if it is admitted only to receive a new workload certificate.
+	onlyRenews bool
 	// guest is nil unless it has failed over from another region.
 	guest *guest
 	// claim is what it asks to be in the mesh, and identity what it has been granted; nil for none.

@@ -22,7 +22,7 @@ func (s *session) next(now time.Time) (*response, time.Time) {
 	}
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
-	if s.held(now) {
+	if s.hold != nil {
 		return s.nextHeld(now)
 	}
 	s.expireClusters(now)
@@ -43,7 +43,7 @@ func (s *session) pass(now time.Time) (r *response, again time.Time, idle bool) 
 	idle = true
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
-		if sub.pending || !sub.requested {
+		if sub.pending || !sub.requested || s.withholds(sub.typ) {
 			continue
 		}
 		if s.inside && sub.typ == resources.VirtualHost {
@@ -81,7 +81,7 @@ func (s *session) due(sub *subscription, now time.Time) (upserts, removals bool,
 	} else if upserts && sub.typ == resources.Listener && s.outbound != nil {
 		upserts, at = s.outboundGate.due(sub, now)
 	}
-	if removals = !sub.gone.empty(); removals {
+	if removals = !sub.gone.empty() && !s.keepsPolicies.Load(); removals {
 		var after time.Time
 		removals, after = s.removalsDue(sub, upserts, now)
 		if at.IsZero() || (!after.IsZero() && after.Before(at)) {

@@ -70,7 +70,7 @@ func (c consumerClient) Disconnect(reason error) { c.end(reason) }
 
 func (c consumerClient) KeepsConsumers() bool {
 	phase, _ := c.server.gate().Phase()
-	return c.returned.Load() && phase.Doubtful()
+	return c.returned.Load() && phase.Doubtful() || c.session.Load().client.onlyRenews
 }
 
 func (c consumerClient) Namespaces() namespaceSet {

@@ -25,11 +25,14 @@ const (
 func (s *session) encode(sub *subscription, c content) *response {
 	const versionAndNonce = 42 // with the tags and lengths of three fields
 	size := versionAndNonce + len(sub.typ.URL()) + len(s.control)
+	if s.addsRevision {
+		size += 1 + versionBytes
+	}
 	for _, name := range c.removed {
 		size += len(name) + 4
 	}
 	h := make([]byte, 0, size)
-	h = protowire.AppendBytes(protowire.AppendTag(h, fieldVersion, protowire.BytesType), resources.AppendVersion(make([]byte, 0, 16), sub.sentHash))
+	h = protowire.AppendBytes(protowire.AppendTag(h, fieldVersion, protowire.BytesType), s.appendVersion(make([]byte, 0, 2*versionBytes+1), sub))
 	h = appendField(h, fieldTypeURL, sub.typ.URL())
 	h = appendField(h, fieldNonce, sub.nonceText())
 	for _, name := range c.removed {

@@ -14,6 +14,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
+	"supercluster/registry/plan"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -23,18 +24,24 @@ import (
 
 const (
 	failoverCheck = 500 * time.Millisecond
-	// returnAfter is how long a region must have published its health before its proxies are sent back.
+	// returnAfter is how long a region must have shown no failure before its proxies are sent back.
 	returnAfter = 30 * time.Second
 	// returnsPerCheck paces their return.
 	returnsPerCheck = 50
 	// startGrace is the time in which a starting proxy loads its configuration from a server that is its last resort.
 	startGrace = 10 * time.Second
+	// A guest whose workload certificate is due tries its own region every renewalRetry, and stays there for renewalGrace.
+	renewalRetry = 30 * time.Second
+	renewalGrace = 5 * time.Second
+	// renewalPause is short, because it delays the rejection of a proxy that subscribes to no secrets.
+	renewalPause = 200 * time.Millisecond
 )
 
 var (
 	errNotCurrent = fault.New(fault.Unavailable, "this server cannot commit writes, or its region is recovering").
 			WithHint("connect to another server or region")
-	errReturn = fault.New(fault.Unavailable, "the proxy's own region is available again").WithHint("connect to that region")
+	errRenew  = fault.New(fault.Unavailable, "the workload certificate is due for renewal").WithHint("connect to the proxy's own region")
+	errReturn = fault.New(fault.Unavailable, "the proxy's own region may be available again").WithHint("connect to that region")
 )
 
 // failoverStreams are the streams of the clients that list several regions.
@@ -51,8 +58,10 @@ type failoverStreams struct {
 type failoverStream struct {
 	*stream
 	// guest is nil for a proxy of this region.
-	guest      *guest
-	lastResort bool
+	guest *guest
+	// grace is how long after its start the stream may stay on a server that is not current.
+	grace      time.Duration
+	onlyRenews bool
 	// steadySince is when the own region of a guest was last seen unavailable. Only steerFailover uses it.
 	steadySince time.Time
 }
@@ -106,10 +115,15 @@ func (st *stream) admitFailover(n *corev3.Node, c *client) error {
 	}
 	s, region := st.server, strings.ToLower(n.GetLocality().GetRegion())
 	own, current := s.cfg.Views.View().IsLocalRegion(region), s.isCurrent()
+	var grace time.Duration
 	switch {
 	case own && c.role == ir.RoleGRPC: // it would not try another server
 		return nil
-	case !current && (!own || !st.isLastResort(c)):
+	case !current && own && st.needsCertificate(c):
+		c.onlyRenews, grace = true, renewalGrace
+	case !current && own && st.isLastResort(c):
+		grace = startGrace
+	case !current:
 		return errNotCurrent
 	case !own:
 		if err := st.admitGuest(c, truncate(region, s.limits.NodeIDBytes)); err != nil {
@@ -117,8 +131,27 @@ func (st *stream) admitFailover(n *corev3.Node, c *client) error {
 		}
 	}
 	c.failsOver = true
-	s.failover.add(&failoverStream{stream: st, guest: c.guest, lastResort: !current, steadySince: st.connected})
+	s.failover.add(&failoverStream{stream: st, guest: c.guest, grace: grace, onlyRenews: c.onlyRenews, steadySince: st.connected})
 	return nil
+}
+
+// needsCertificate reports whether a returning proxy has a workload certificate that is due. Only its own region can renew
+// that, and needs no majority to do so.
+func (st *stream) needsCertificate(c *client) bool {
+	if !c.returning || st.server.trust() == nil || c.claim.service == "" && !c.isGateway() {
+		return false
+	}
+	return isDue(st.versionsWithin(resources.Secret, renewalPause)[resources.WorkloadSecret], time.Now())
+}
+
+// checkRenewal rejects a proxy that would not get a better certificate here, and so would never try another region.
+func (st *stream) checkRenewal(c *client) error {
+	if c.identity != nil {
+		if r := st.server.issue(st.grpc.Context(), c.identity.name); r.err == nil && time.Until(r.leaf.RenewAt) > 2*renewalGrace {
+			return nil
+		}
+	}
+	return errNotCurrent
 }
 
 // isLastResort reports whether a proxy has no configuration, and is back because no other server has accepted it.
@@ -156,10 +189,14 @@ func (s *Server) steerFailover(now time.Time) {
 	current, v, budget := s.isCurrent(), s.cfg.Views.View(), returnsPerCheck
 	agreed := map[sharedNamespace]bool{}
 	for _, st := range streams {
+		st.releasePolicies()
 		switch {
-		case !current && (!st.lastResort || now.Sub(st.connected) >= startGrace):
+		case (!current || st.onlyRenews) && now.Sub(st.connected) >= st.grace:
 			st.dismiss(errNotCurrent)
 		case st.guest == nil:
+		case budget > 0 && now.Sub(st.connected) >= renewalRetry && isDue(st.guest.certificate, now):
+			budget--
+			st.end(errRenew)
 		case !s.hasRecovered(v, st.guest, agreed):
 			st.steadySince = now
 		case now.Sub(st.steadySince) >= returnAfter && budget > 0:
@@ -169,13 +206,17 @@ func (s *Server) steerFailover(now time.Time) {
 	}
 }
 
-// hasRecovered reports whether the region of a guest publishes its health, and has followed any takeover. agreed caches
+// hasRecovered reports whether the region of a guest may be working, and has followed any takeover. agreed caches
 // the latter. The region is found by its name, because a new one may have replaced it.
 func (s *Server) hasRecovered(v *registry.View, g *guest, agreed map[sharedNamespace]bool) bool {
 	r, ok := v.RegionNamed(g.region)
-	if !ok || s.cfg.Reaches != nil && s.cfg.Reaches.Reach().Demoted(r.ID) {
+	if !ok || s.cfg.Reaches != nil && hasFailed(s.cfg.Reaches.Reach().Of(r.ID)) {
 		return false
 	}
 	_, differs := g.firstFailing(v, r.ID, s.cfg.Copies.SameHomes, agreed)
 	return !differs
 }
+
+// hasFailed is false for a region that is merely frozen. Only its link may be cut, and then its guests would miss all changes
+// of its instances. If it is in fact unable to serve them, it rejects them.
+func hasFailed(r plan.RegionReach) bool { return r.Lost || r.State == plan.StateAway }

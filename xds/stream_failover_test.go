@@ -3,6 +3,7 @@ package xds
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -30,9 +31,9 @@ const dc2ID = "02000000000000000000000000000000"
 // failoverRig is a server of dc1, whose peer is dc2.
 type failoverRig struct {
 	*running
-	t                                    *testing.T
-	registry                             *registryOf
-	stalled, unshared, frozen, takenOver atomic.Bool
+	t                                          *testing.T
+	registry                                   *registryOf
+	stalled, unshared, frozen, lost, takenOver atomic.Bool
 }
 
 func newFailoverRig(t *testing.T, edit ...func(*Config)) *failoverRig {
@@ -55,6 +56,10 @@ func (f *failoverRig) SameHomes(*registry.View, registry.NamespaceKey, [16]byte)
 	return !f.takenOver.Load(), nil
 }
 
+func (f *failoverRig) HasWrites(*registry.View, registry.NamespaceKey, time.Time) (bool, error) {
+	return f.takenOver.Load(), nil
+}
+
 func (f *failoverRig) ReachChanged() <-chan struct{} { return nil }
 
 func (f *failoverRig) Reach() *plan.Reach {
@@ -62,6 +67,7 @@ func (f *failoverRig) Reach() *plan.Reach {
 	if f.frozen.Load() {
 		r.Regions[0].State, r.Regions[0].Staleness = plan.StateSuspect, 1
 	}
+	r.Regions[0].Lost = f.lost.Load()
 	return r
 }
 
@@ -170,11 +176,12 @@ func TestFailover_GuestReturnsToASteadyRegion(t *testing.T) {
 		s.failover.all[st] = &failoverStream{stream: st, guest: &guest{region: "dc2", needs: make([]registry.NamespaceKey, 1)}}
 	}
 	for _, step := range []struct {
-		after             time.Duration
-		frozen, takenOver bool
-		want              int
+		after           time.Duration
+		lost, takenOver bool
+		want            int
 	}{{time.Hour, true, false, 0}, {time.Hour, false, true, 0}, {29 * time.Second, false, false, 0}, {time.Second, false, false, 50}} {
-		f.frozen.Store(step.frozen)
+		f.frozen.Store(true) // a cut link does not keep guests from trying
+		f.lost.Store(step.lost)
 		f.takenOver.Store(step.takenOver)
 		now = now.Add(step.after)
 		s.steerFailover(now)
@@ -211,6 +218,18 @@ func TestFailover_EndpointsFollowTheOwnRegion(t *testing.T) {
 	f.registry.Register(t, plan.MeshGatewayService, 8444)
 	gateways := registry.ServiceOf("default", "default", plan.MeshGatewayService)
 	expect(registry.Changes{Services: map[registry.ServiceKey]struct{}{gateways: {}}}, "dc2")
+}
+
+func TestFailover_GuestOverloadsNoRegion(t *testing.T) {
+	f := newFailoverRig(t)
+	f.registry.Resource(t, `failover {name: "web" target {kind: SERVICE name: "web"} capacity: 5}`)
+	q := plan.Query{Service: registry.ServiceOf("", "", "web"), Origin: dc2ID, Guest: true}
+	for frozen, want := range map[bool]float64{false: 0.5, true: 1} {
+		f.frozen.Store(frozen)
+		if p, _ := plan.For(f.registry.View(), f.Reach(), plan.Client{}, q); p.Regions[0].Share != want {
+			t.Errorf("got %+v, want a first share of %v", p.Regions, want)
+		}
+	}
 }
 
 func TestFailover_StartingServerDemotesTheRegionOfAGuest(t *testing.T) {
@@ -290,4 +309,83 @@ func TestFailover_Dependencies(t *testing.T) {
 	expect("needs [blog pay], publishes [default]")
 	r.Resource(t, `access {name: "all" target {kind: TENANT} allow {clients: "10.0.0.0/8"}}`)
 	expect("needs [blog default pay], publishes []")
+}
+
+func TestFailover_GatewayOfSeveralTenantsSwitchesToItsHome(t *testing.T) {
+	r := newRegistry(t)
+	r.Tenants(t)
+	r.Resource(t, `gateway {name: "edge" proxies: "*" listeners {name: "web" port: 80} serves {tenant: "acme" namespace: "shop" hosts: "a.test"}}`)
+	needs, err := guests.Proxy{Namespace: registry.NamespaceOf("", ""), Gateway: "edge"}.Needs(r.View())
+	want := []registry.NamespaceKey{registry.NamespaceOf("acme", ""), registry.NamespaceOf("acme", "shop"), registry.NamespaceOf("", "")}
+	if err != nil || !slices.Equal(needs, want) {
+		t.Errorf("got %v and %v, want %v", needs, err, want)
+	}
+}
+
+// receives checks the types of the next responses.
+func (f *failoverRig) receives(stream testxds.DeltaStream, types ...resources.Type) (last *discoveryv3.DeltaDiscoveryResponse) {
+	f.t.Helper()
+	for _, want := range types {
+		r, err := stream.Recv()
+		if err != nil || r.GetTypeUrl() != want.URL() {
+			f.t.Fatalf("got %q and %v, want a %s", r.GetTypeUrl(), err, want)
+		}
+		last = r
+	}
+	return last
+}
+
+func marked(t resources.Type, name string, marks resources.Marks) *discoveryv3.DeltaDiscoveryRequest {
+	r := holding(t, name)
+	r.InitialResourceVersions[name] = marks.Text(1)
+	return r
+}
+
+func TestFailover_GuestKeepsPoliciesThatNeverLeftItsRegion(t *testing.T) {
+	deny := resources.Marks{Security: 1}
+	for name, marks := range map[string][2]resources.Marks{"listener": {0: deny}, "intentions": {1: deny}, "none": {}} {
+		t.Run(name, func(t *testing.T) {
+			f := newFailoverRig(t)
+			stream := f.open(failoverHello("dc2"), marked(lds, "l", marks[0]), marked(rds, "r", marks[1]), holding(eds, "web"))
+			f.receives(stream, cds)
+			if name != "none" {
+				f.receives(stream, eds)
+				f.takenOver.Store(true)
+			}
+			f.receives(stream, lds)
+		})
+	}
+}
+
+func TestFailover_RegionWithoutMajorityRenewsCertificates(t *testing.T) {
+	f := newFailoverRig(t, func(c *Config) { c.Authority = testxds.NewCA(t, "one.example", "dc1") })
+	f.stalled.Store(true)
+	hello := failoverHello("dc1", resources.MetadataRole, "sidecar", resources.MetadataService, "web")
+	hello.InitialResourceVersions = map[string]string{"newer": "1"}
+	dueIn := func(d time.Duration) resources.Marks {
+		return marksOf(workload.Leaf{RenewAt: time.Now().Add(d), NotAfter: time.Now().Add(time.Hour)})
+	}
+	f.ended(f.open(hello, marked(resources.Secret, resources.WorkloadSecret, dueIn(time.Minute))), "cannot commit")
+	stream := f.open(hello, holding(eds, "web"), holding(lds, "l"), marked(resources.Secret, resources.WorkloadSecret, dueIn(0)))
+	if r := f.receives(stream, cds); len(r.GetResources())+len(r.GetRemovedResources()) > 0 {
+		t.Errorf("the proxy received outdated clusters: %v", r)
+	}
+	if r := f.receives(stream, resources.Secret); isDue(r.GetResources()[0].GetVersion(), time.Now()) {
+		t.Error("the new certificate is due")
+	}
+	f.steerFailover(time.Now().Add(renewalGrace))
+	f.ended(stream, "cannot commit")
+}
+
+func TestFailover_GuestLeavesToRenewItsCertificate(t *testing.T) {
+	s, now := New(Config{Views: newRegistry(t)}), time.Now()
+	st := &stream{done: make(chan error, 1), connected: now}
+	version := marksOf(workload.Leaf{RenewAt: now.Add(time.Hour), NotAfter: now.Add(2 * time.Hour)}).Text(1)
+	s.failover.all = map[*stream]*failoverStream{st: {stream: st, guest: &guest{region: "dc2", certificate: version}}}
+	for want, after := range []time.Duration{59 * time.Minute, time.Hour} {
+		s.steerFailover(now.Add(after))
+		if len(st.done) != want {
+			t.Errorf("%d streams have ended after %v", len(st.done), after)
+		}
+	}
 }

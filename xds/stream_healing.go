@@ -10,7 +10,6 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/outdated"
 	"supercluster/registry"
-	"supercluster/xds/ir"
 	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 )
@@ -19,13 +18,8 @@ import (
 // clusters depend on each other, so the client keeps all of them. Its stream carries only workload certificates and
 // endpoints that are known to be current, and ends with the recovery.
 
-// compareWithin is how long a client of an unconfirmed region gets to list its resources.
-const compareWithin = time.Second
-
 // hold is the state of a session whose client keeps its configuration. The lock of the session guards it.
 type hold struct {
-	// compareUntil is set while the session sends nothing, and looks for resources that the region does not have.
-	compareUntil time.Time
 	// startRevision separates the old data from later writes.
 	startRevision uint64
 	// current are the endpoints for which the region is at least as new as the client.
@@ -82,25 +76,45 @@ func (st *stream) noteReturning(s *session) error {
 			st.server.catchUp(ctx)
 		}
 	}
-	h := &hold{startRevision: gate.StartRevision(), current: map[string]bool{}}
-	if st.phase == outdated.Unconfirmed && st.delta && s.client.guest == nil { // a guest has the resources of another region
-		h.compareUntil = time.Now().Add(compareWithin)
-	} else if !st.phase.Recovering() {
-		return nil
+	switch {
+	case s.client.onlyRenews:
+	case st.phase.Recovering():
+		st.beginHold(s)
+	case !st.delta:
+	case s.client.guest == nil && gate.Unverified():
+		if st.hasOtherPolicies(s) {
+			return st.contradict(s)
+		}
+	case s.client.failsOver: // it may have the resources of another region
+		s.keepsPolicies.Store(st.mayBeAhead(s.client) && st.hasOtherPolicies(s))
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.hold = h
-	st.server.running.Go(func() { st.awaitRecovery(ctx, s) })
 	return nil
 }
 
-// awaitRecovery ends a held stream when the region has recovered. The next stream delivers what was withheld.
-func (st *stream) awaitRecovery(ctx context.Context, s *session) {
-	outdated.Await(ctx, st.server.gate(), outdated.Phase.Doubtful)
+// contradict handles a client that has something which an unconfirmed region lacks.
+func (st *stream) contradict(s *session) error {
+	st.server.gate().Suspect(st.grpc.Context())
+	if s.client.failsOver { // another region can send it changes
+		st.dismiss(errNotCurrent)
+		return errNotCurrent
+	}
+	st.beginHold(s)
+	return nil
+}
+
+func (st *stream) beginHold(s *session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hold != nil && ctx.Err() == nil {
+	if s.hold == nil {
+		s.hold = &hold{startRevision: st.server.gate().StartRevision(), current: map[string]bool{}}
+		st.server.running.Go(func() { st.awaitRecovery(st.grpc.Context()) })
+	}
+}
+
+// awaitRecovery ends a held stream when the region has recovered. The next stream delivers what was withheld.
+func (st *stream) awaitRecovery(ctx context.Context) {
+	outdated.Await(ctx, st.server.gate(), outdated.Phase.Doubtful)
+	if ctx.Err() == nil {
 		st.end(fault.New(fault.Unavailable, "the region has recovered").WithHint("open the stream again"))
 	}
 }
@@ -114,68 +128,31 @@ func (st *stream) noteVersions(s *session, typeURL string, versions map[string]s
 	if err := st.noteReturning(s); err != nil {
 		return err
 	}
-	if s.compareVersions(t, versions) {
-		st.server.gate().Suspect(st.grpc.Context())
-		if s.client.failsOver { // another region can send it changes
-			st.dismiss(errNotCurrent)
-			return errNotCurrent
-		}
+	if t == resources.Endpoint {
+		s.compareEndpoints(versions)
 	}
 	return nil
 }
 
-// compareVersions notes the endpoints on which a held client and the region agree. It reports whether the versions are
-// the first sign that an unconfirmed region has other routes or policies than the client.
-func (s *session) compareVersions(t resources.Type, versions map[string]string) (contradicts bool) {
+// compareEndpoints notes the endpoints on which a held client and the region agree.
+func (s *session) compareEndpoints(versions map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := s.hold
-	if h == nil || s.subscriptions[t].requested {
-		return false
+	if s.hold == nil || s.subscriptions[resources.Endpoint].requested {
+		return
 	}
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
-	if t == resources.Endpoint {
-		for name, text := range versions {
-			version, _ := resources.ParseMarks(text)
-			if e := s.tenant.tables[t].entries[name]; e != nil && e.exists && e.served().in(s.client.zone).version == version {
-				h.current[name] = true
-			}
-		}
-	}
-	if h.compareUntil.IsZero() || t != resources.Listener && t != resources.VirtualHost || !s.lacksVersion(t, versions) {
-		return false
-	}
-	h.compareUntil = time.Time{}
-	return true
-}
-
-// lacksVersion reports whether a client has protection that the region lacks or, for an edge, any other virtual host.
-// The remaining resources also change with instances.
-func (s *session) lacksVersion(t resources.Type, versions map[string]string) bool {
-	served := map[string]*encoded{}
-	for _, e := range s.covered(t) {
-		served[e.name] = e.served()
-	}
-	exact := t == resources.VirtualHost && s.client.role == ir.RoleEdge
 	for name, text := range versions {
-		version, marks := resources.ParseMarks(text)
-		switch own := served[name]; {
-		case own == nil && s.working != nil: // it has not asked for the host again yet
-		case own == nil && (exact || marks.Security != 0):
-			return true
-		case own != nil && (exact && own.version != version || marks.Security != 0 && own.marks.Security != marks.Security):
-			return true
+		version, _ := resources.ParseMarks(text)
+		if e := s.tenant.tables[resources.Endpoint].entries[name]; e != nil && e.exists && e.served().in(s.client.zone).version == version {
+			s.hold.current[name] = true
 		}
 	}
-	return false
 }
 
 // nextHeld is next for a session with a hold.
 func (s *session) nextHeld(now time.Time) (*response, time.Time) {
-	if !s.hold.compareUntil.IsZero() {
-		return nil, s.hold.compareUntil
-	}
 	for t := range s.subscriptions {
 		switch sub := &s.subscriptions[t]; {
 		case sub.pending || !sub.requested:
@@ -196,16 +173,11 @@ func (s *session) nextHeld(now time.Time) (*response, time.Time) {
 	return nil, time.Time{}
 }
 
-// held reports whether the session has a hold, and ends a comparison that has found nothing. It requires s.mu.
-func (s *session) held(now time.Time) bool {
-	if h := s.hold; h != nil && !h.compareUntil.IsZero() && !now.Before(h.compareUntil) {
-		s.hold = nil
-	}
-	return s.hold != nil
-}
-
 // passesHold reports whether a held client may receive a secret or endpoints.
 func (s *session) passesHold(t resources.Type, e *entry) bool {
+	if s.client.onlyRenews {
+		return t == resources.Secret && e.name == resources.WorkloadSecret
+	}
 	if t == resources.Secret {
 		return resources.IsMeshSecret(e.name) // the certificate would expire
 	}
@@ -238,7 +210,11 @@ func (s *session) registeredAgain(cluster string) (fresh bool) {
 func healingWarnings(s *session) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hold == nil || !s.hold.compareUntil.IsZero() {
+	if s.keepsPolicies.Load() {
+		return []string{"the proxy keeps its routes, because it has access policies that have not reached this region: " +
+			"`supercluster region adopt` replaces them with those of this region"}
+	}
+	if s.hold == nil {
 		return nil
 	}
 	return []string{"the proxy keeps its configuration while the region recovers: see `supercluster federation status`"}

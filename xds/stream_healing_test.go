@@ -1,6 +1,8 @@
 package xds
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
@@ -11,6 +13,7 @@ import (
 
 	"supercluster/internal/global/outdated"
 	"supercluster/internal/testutil/testxds"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -49,6 +52,52 @@ func TestHealing_EmptyRegionServesOnlyNewGRPCClients(t *testing.T) {
 			t.Errorf("a client with version %q got %v, want %v", version, err, want)
 		}
 	}
+}
+
+type unconfirmedRegion struct {
+	outdated.Store
+	gate unconfirmedGate
+}
+
+type unconfirmedGate struct {
+	outdated.Gate
+	suspected *atomic.Bool
+}
+
+func (r unconfirmedRegion) Gate() outdated.Gate { return r.gate }
+
+func (unconfirmedGate) Phase() (outdated.Phase, <-chan struct{}) { return outdated.Unconfirmed, nil }
+
+func (g unconfirmedGate) Suspect(context.Context) { g.suspected.Store(true) }
+
+func TestHealing_OldDirectoryHoldsGRPCClients(t *testing.T) {
+	var suspected atomic.Bool
+	resume := func(r *registryOf, version string) (*running, func() (*discoveryv3.DiscoveryResponse, error)) {
+		s := start(t, r, func(c *Config) { c.Store = unconfirmedRegion{gate: unconfirmedGate{outdated.GateOf(nil), &suspected}} })
+		<-s.Published()
+		conn, err := grpc.NewClient(s.address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		check(err)
+		t.Cleanup(func() { _ = conn.Close() })
+		stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).StreamAggregatedResources(t.Context())
+		check(err)
+		check(stream.Send(&discoveryv3.DiscoveryRequest{
+			Node: testxds.Node(ir.RoleGRPC), TypeUrl: lds.URL(), ResourceNames: []string{"web"}, VersionInfo: version,
+		}))
+		return s, stream.Recv
+	}
+	newer, version := shop(t), ""
+	newer.Register(t, "added", 9100)
+	for range 2 { // the second stream follows an ordinary restart
+		_, receive := resume(newer, version)
+		r, err := receive()
+		if err != nil || suspected.Load() {
+			t.Fatalf("a current region returned %v, or was suspected", err)
+		}
+		version = r.GetVersionInfo()
+	}
+	old, _ := resume(shop(t), version)
+	wait.For(t, patience, "a suspicion", suspected.Load)
+	wait.For(t, patience, "a hold", func() bool { return len(healingWarnings(old.snapshot()[0].session.Load())) > 0 })
 }
 
 func TestHealing_SendsOnlyCurrentEndpoints(t *testing.T) {

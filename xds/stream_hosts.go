@@ -199,10 +199,14 @@ func (h *hostForms) routesInside(of *audience, a *acceptance) *encoded {
 	security := uint64(0)
 	for n, host := range set.members {
 		form := h.form(host, a)
-		messages[n], hosts[host.name], security = form.message, form, security|form.marks.Security
+		messages[n], hosts[host.name], security = form.message, form, addSecurity(security, form)
 	}
-	made := encodedOf(of.hosts.RoutesWith(messages))
-	made.hosts, made.marks.Security = hosts, security
+	routes := of.hosts.RoutesWith(messages)
+	if security != 0 {
+		routes = resources.Rewrap(resources.Route, routes.Name, routes.Version, resources.Marks{Security: security}, routes.Message)
+	}
+	made := encodedOf(routes)
+	made.hosts = hosts
 	if whole {
 		set.inside.Store(made)
 	}

@@ -274,11 +274,11 @@ func (st *stream) receiveDelta() error {
 	}
 	st.reader.current = req
 	s, err := st.openSession(req.GetNode(), len(req.GetInitialResourceVersions()) > 0)
+	if err == nil {
+		err = st.noteVersions(s, req.GetTypeUrl(), req.GetInitialResourceVersions())
+	}
 	st.reader.current = nil
 	if err != nil {
-		return err
-	}
-	if err := st.noteVersions(s, req.GetTypeUrl(), req.GetInitialResourceVersions()); err != nil {
 		return err
 	}
 	if err := st.paceFirst(req.GetTypeUrl()); err != nil {
@@ -313,7 +313,7 @@ func (st *stream) receiveSotW() error {
 		return err
 	}
 	if _, requested := st.known(req.typeURL); req.resumes && !requested {
-		if err := st.noteReturning(s); err != nil {
+		if err := st.noteRevision(s, req.revision); err != nil {
 			return err
 		}
 	}

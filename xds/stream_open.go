@@ -6,6 +6,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
+	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
@@ -56,6 +57,9 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	} else {
 		err = srv.grantIdentity(st.grpc.Context(), st.principal, c)
 	}
+	if err == nil && c.onlyRenews {
+		err = st.checkRenewal(c)
+	}
 	if err != nil {
 		srv.stats.refused.Add(1)
 		return nil, err
@@ -79,6 +83,10 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	// The time that the client gets to subscribe starts now, since the stream may have waited for its turn.
 	s := newSession(srv.publisher, a, c, st.delta, &srv.limits, control, time.Now())
 	s.filters.enabled = st.delta && c.resumes() && !c.dialect.Builtin && c.role != ir.RoleMeshGateway && (srv.cfg.Level == nil || srv.cfg.Level() >= record.LevelRecovery)
+	s.addsRevision = !st.delta && c.guest == nil && srv.gate() != outdated.GateOf(nil)
+	if c.onlyRenews {
+		s.hold = &hold{current: map[string]bool{}}
+	}
 	s.send = st.tryFlush
 	st.session.Store(s)
 	close(st.opened)

@@ -26,6 +26,8 @@ type sotwRequest struct {
 
 	// resumes is set if the client has resources of this type from an earlier stream.
 	resumes bool
+	// revision is the data revision in their version, or 0.
+	revision uint64
 
 	limit    int
 	seed     maphash.Seed
@@ -69,7 +71,7 @@ func (r *sotwRequest) decode(b []byte) error {
 			h.Write(value)
 			h.WriteByte(0)
 		case sotwVersion:
-			r.resumes = len(value) > 0
+			r.resumes, r.revision = len(value) > 0, revisionIn(value)
 		case sotwTypeURL:
 			r.typeURL = string(value)
 		case sotwNonce:

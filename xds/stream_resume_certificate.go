@@ -23,6 +23,12 @@ func marksOf(leaf workload.Leaf) resources.Marks {
 	}
 }
 
+// isDue reports whether a version is that of a workload certificate which should be renewed.
+func isDue(version string, now time.Time) bool {
+	_, marks := resources.ParseMarks(version)
+	return marks.Holds != 0 && now.Unix() >= int64(marks.Holds&math.MaxUint32)
+}
+
 // adopt takes over the certificate with a version if it is for this identity, from the active CA, and not due for renewal.
 func (id *identity) adopt(version string, now time.Time) bool {
 	_, marks := resources.ParseMarks(version)

@@ -28,6 +28,10 @@ type session struct {
 	node     string                         // the name of this server
 	signal   chan struct{}
 	reporter rejectionReporter
+	// addsRevision is set if the version of each response ends with the data revision.
+	addsRevision bool
+	// keepsPolicies is set while a proxy receives no listeners and routes, because its own may be newer.
+	keepsPolicies atomic.Bool
 
 	readAt time.Time // when the client last read the files of all its secrets
 

@@ -29,6 +29,23 @@ func (a *Adopter) SameHomes(in Space, peer [16]byte) (bool, error) {
 	})
 }
 
+// RemoteHomes returns the peers that are the home of some part of a namespace.
+func (a *Adopter) RemoteHomes(in Space) (homes [][16]byte, err error) {
+	err = a.cfg.Here.Read(func(r state.Reader) error {
+		s, err := readSpace(r, in)
+		if err != nil || s == nil {
+			return err
+		}
+		for _, p := range s.Placements {
+			if p.Home > state.AliasSelf && !s.regions[p.Home-1].Removed {
+				homes = append(homes, s.id(p.Home))
+			}
+		}
+		return nil
+	})
+	return homes, err
+}
+
 // compareWith returns the result of test, or false if the namespace is not federated or the region has never been a peer.
 func (a *Adopter) compareWith(in Space, peer [16]byte, test func(s *space, alias uint32) (bool, error)) (ok bool, err error) {
 	err = a.cfg.Here.Read(func(r state.Reader) error {

@@ -25,3 +25,16 @@ func (b *builder) locate(v *registry.View, reach *Reach) []share {
 	}
 	return all
 }
+
+// byCapacity divides the requests of a guest in proportion to the capacity of the regions. Nobody counts these requests,
+// so any other split could overload one region while another has room.
+func byCapacity(all []candidate) {
+	total := 0.0
+	for _, c := range all {
+		total += c.Capacity * (1 - c.Drained)
+	}
+	for n := 0; total > 0 && n < len(all); n++ {
+		c := all[n]
+		c.Share, c.Why = c.Capacity*(1-c.Drained)/total, "the load of a guest proxy is unknown, so its shares follow capacity"
+	}
+}

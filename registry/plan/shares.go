@@ -54,7 +54,11 @@ func (b *builder) divide() {
 	if b.Drains {
 		b.drainRegions(all)
 	}
-	if b.load != nil && b.Query.Origin == "" && b.Failover.Capacity > 0 && b.Failover.Weights == nil {
+	switch {
+	case b.Failover.Capacity <= 0 || b.Failover.Weights != nil:
+	case b.Query.Guest:
+		byCapacity(all)
+	case b.load != nil && b.Query.Origin == "":
 		b.byLoad(all)
 	}
 	all = slices.DeleteFunc(all, func(c candidate) bool { return c.Share == 0 })

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -24,6 +25,8 @@ type Copies interface {
 	HasCopy(v *registry.View, in registry.NamespaceKey, peer [16]byte) (bool, error)
 	// SameHomes reports whether the peer has followed all moves and takeovers of a namespace.
 	SameHomes(v *registry.View, in registry.NamespaceKey, peer [16]byte) (bool, error)
+	// HasWrites reports whether this region has all that the homes of a namespace had written by some time.
+	HasWrites(v *registry.View, in registry.NamespaceKey, by time.Time) (bool, error)
 }
 
 // Proxy is a proxy of another region.
@@ -60,9 +63,10 @@ func FindRegion(v *registry.View, name string) (id [16]byte, ok bool) {
 
 // Needs returns the namespaces of which this region must have a copy. It fails if the proxy's gateway is incomplete here.
 func (p Proxy) Needs(v *registry.View) ([]registry.NamespaceKey, error) {
-	tenant, routed := p.Namespace.Tenant, []registry.NamespaceKey{p.Namespace}
-	all := map[registry.NamespaceKey]bool{}
-	need := func(namespace string) { all[registry.NamespaceOf(tenant, namespace)] = true }
+	routed, all := []registry.NamespaceKey{p.Namespace}, map[registry.NamespaceKey]bool{}
+	needIn := func(tenant string) func(string) {
+		return func(namespace string) { all[registry.NamespaceOf(tenant, namespace)] = true }
+	}
 	if p.Gateway != "" {
 		g, err := p.gateway(v)
 		if err != nil {
@@ -71,29 +75,27 @@ func (p Proxy) Needs(v *registry.View) ([]registry.NamespaceKey, error) {
 		routed = append(routed, registry.ServedNamespaces(p.Namespace, g)...)
 		for _, l := range g.GetListeners() {
 			for _, f := range l.GetForward() {
-				needBackends(p.Namespace, f.GetBackends(), need)
+				needBackends(p.Namespace, f.GetBackends(), needIn(p.Namespace.Tenant))
 			}
 		}
 	}
+	peer, known := v.RegionNamed(hex.EncodeToString(p.Region[:]))
 	for _, in := range routed {
-		if in.Tenant != tenant {
-			return nil, Refuse("gateway %q serves other tenants, which it does only in its home", p.Gateway)
-		}
+		need := needIn(in.Tenant)
 		need(in.Namespace)
-		for r := range v.Routes(tenant, in.Namespace) {
+		for r := range v.Routes(in.Tenant, in.Namespace) {
 			needBackends(in, r.Route.GetBackends(), need)
+		}
+		if !known || !slices.Contains(peer.Region.GetSelfContainedTenants(), in.Tenant) || affectsOtherNamespaces(v, in.Tenant) {
+			need(registry.DefaultNamespace)
 		}
 	}
 	for _, namespace := range p.Calls {
-		need(namespace)
-	}
-	peer, known := v.RegionNamed(hex.EncodeToString(p.Region[:]))
-	if !known || !slices.Contains(peer.Region.GetSelfContainedTenants(), tenant) || affectsOtherNamespaces(v, tenant) {
-		need(registry.DefaultNamespace)
+		needIn(p.Namespace.Tenant)(namespace)
 	}
 	if !p.Builtin {
 		for _, in := range slices.Collect(maps.Keys(all)) {
-			needPolicyServices(v, in, need)
+			needPolicyServices(v, in, needIn(in.Tenant))
 		}
 	}
 	return slices.SortedFunc(maps.Keys(all), registry.NamespaceKey.Compare), nil
@@ -104,6 +106,10 @@ func (p Proxy) gateway(v *registry.View) (*pb.Gateway, error) {
 	g, ok := v.Gateway(key)
 	if !ok {
 		return nil, Refuse("gateway %q does not exist here", p.Gateway)
+	}
+	foreign := func(in registry.NamespaceKey) bool { return in.Tenant != p.Namespace.Tenant }
+	if g.Origin != nil && slices.ContainsFunc(registry.ServedNamespaces(p.Namespace, g.Message), foreign) {
+		return nil, Refuse("gateway %q serves other tenants, which it does only in its home", p.Gateway)
 	}
 	for _, name := range registry.CertificatesOf(g.Message) {
 		ref := registry.CertificateRef(p.Namespace, name)
