@@ -31,8 +31,8 @@ func (s *session) encode(sub *subscription, c content) *response {
 	for _, name := range c.removed {
 		size += len(name) + 4
 	}
-	h := make([]byte, 0, size)
-	h = protowire.AppendBytes(protowire.AppendTag(h, fieldVersion, protowire.BytesType), s.appendVersion(make([]byte, 0, 2*versionBytes+1), sub))
+	h, version := make([]byte, 0, size), s.appendVersion(make([]byte, 0, 2*versionBytes+1), sub)
+	h = protowire.AppendBytes(protowire.AppendTag(h, fieldVersion, protowire.BytesType), version)
 	h = appendField(h, fieldTypeURL, sub.typ.URL())
 	h = appendField(h, fieldNonce, sub.nonceText())
 	for _, name := range c.removed {

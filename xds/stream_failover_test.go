@@ -314,7 +314,8 @@ func TestFailover_Dependencies(t *testing.T) {
 func TestFailover_GatewayOfSeveralTenantsSwitchesToItsHome(t *testing.T) {
 	r := newRegistry(t)
 	r.Tenants(t)
-	r.Resource(t, `gateway {name: "edge" proxies: "*" listeners {name: "web" port: 80} serves {tenant: "acme" namespace: "shop" hosts: "a.test"}}`)
+	r.Resource(t, `gateway {name: "edge" proxies: "*" listeners {name: "web" port: 80}
+		serves {tenant: "acme" namespace: "shop" hosts: "a.test"}}`)
 	needs, err := guests.Proxy{Namespace: registry.NamespaceOf("", ""), Gateway: "edge"}.Needs(r.View())
 	want := []registry.NamespaceKey{registry.NamespaceOf("acme", ""), registry.NamespaceOf("acme", "shop"), registry.NamespaceOf("", "")}
 	if err != nil || !slices.Equal(needs, want) {
