@@ -5,6 +5,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/xds/internal/lrs"
 	"supercluster/xds/ir"
@@ -12,6 +13,21 @@ import (
 
 // Rates returns the requests per second that this server's clients send to each service with a capacity.
 func (s *Server) Rates() map[registry.ServiceKey]float64 { return s.reports.Rates() }
+
+// DrainCalls returns the calls per second of this server's proxies to drained places and to the others. The answers of a
+// row are the successful calls and the failed ones. Proxies report them only while this method is called every few seconds.
+func (s *Server) DrainCalls() (drained, others []*pb.Traffic) {
+	for to, o := range s.reports.Calls() {
+		k := to.Service
+		row := &pb.Traffic{Tenant: k.Tenant, Namespace: k.Namespace, Name: k.Name, Answers: []float64{o.Succeeded, o.Failed}}
+		if to.Drained {
+			drained = append(drained, row)
+		} else {
+			others = append(others, row)
+		}
+	}
+	return drained, others
+}
 
 func (s *Server) loadClient(c *client) lrs.Client {
 	return lrs.Client{ID: printable(c.id, s.limits.NodeIDBytes), Tenant: c.namespace.Tenant, Serves: func(tenant string) bool { return s.serves(c, tenant) }}

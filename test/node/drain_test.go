@@ -14,9 +14,16 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -122,4 +129,50 @@ func TestDrain_ErrorsAndCapacity(t *testing.T) {
 		t.Error(row)
 	}
 	wait.For(t, time.Minute, "the end of the rehearsal", func() bool { return !strings.Contains(dc1.do("lookup web"), "drained") })
+}
+
+// Neither kind of failure gives the proxy a 5xx response.
+func TestDrain_GoesBackForGRPCAndTCP(t *testing.T) {
+	for protocol, listener := range map[string]string{"grpc": "protocol: http", "tcp": "protocol: tcp, forward: [{service: web}]"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			all := startWeb(t, rate.Inf)
+			dc1, port, broken := all[0], all[0].port(), all[0].port()
+			dc1.apply("{kind: service, name: web, protocol: %s}", protocol)
+			dc1.apply("{kind: gateway, name: edge, listeners: [{name: in, address: 127.0.0.1, port: %d, %s}]}", port, listener)
+			if protocol == "grpc" {
+				dc1.do("route put web --host web.example --service web")
+				broken = failingGRPC(t)
+			}
+			all[1].do("service register web --id one --address 127.0.0.1 --port %d", broken)
+			dc1.shows("lookup web", fmt.Sprint(":", broken))
+			procs.RunEnvoy(t, envoyBinary(), dc1.do("proxy bootstrap edge-1 --gateway edge"))
+			keepCalling(t, func() string {
+				conn, err := grpc.NewClient(fmt.Sprint("passthrough:///127.0.0.1:", port),
+					grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithAuthority("web.example"))
+				if err != nil {
+					return ""
+				}
+				defer func() { _ = conn.Close() }()
+				var header metadata.MD
+				_, _ = healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{}, grpc.Header(&header))
+				return strings.Join(header.Get("region"), "")
+			})
+			if out, remarks, code := dc1.try("", "region drain dc1 --over 40s"); code == 0 || !strings.Contains(remarks, "now at 0%") {
+				t.Errorf("exit code %d: %s%s", code, out, remarks)
+			}
+		})
+	}
+}
+
+// failingGRPC returns the port of a server that fails every call.
+func failingGRPC(t *testing.T) int {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return status.Error(codes.Internal, "broken") }))
+	go func() { _ = s.Serve(l) }()
+	t.Cleanup(s.Stop)
+	return l.Addr().(*net.TCPAddr).Port
 }

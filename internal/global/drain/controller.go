@@ -45,6 +45,7 @@ type Proxies interface {
 	Traffic(by pb.TrafficBy) []*pb.Traffic
 	ResponsesSince(from time.Time) []*pb.Traffic
 	Rates() map[registry.ServiceKey]float64
+	DrainCalls() (drained, others []*pb.Traffic)
 }
 
 // Federation is what it needs from package federation.

@@ -149,7 +149,7 @@ func TestCount_ComparesWithEarlierErrors(t *testing.T) {
 		row := &pb.DrainedService{Name: "web", Kept: c.kept, ResponsesBefore: &pb.ResponseSummary{Responses: 100, Errors: c.before}}
 		w := newWatch(time.Time{})
 		w.report.Services = []*pb.DrainedService{row}
-		rose := w.count(sample{responses: map[registry.ServiceKey]*pb.ResponseSummary{serviceOf(row): {Responses: 100, Errors: c.during}}}, time.Minute)
+		rose := w.count(sample{responses: summaries{serviceOf(row): {Responses: 100, Errors: c.during}}}, time.Minute, false)
 		if (rose != nil) != c.rose || row.GetResponsesDuring().GetErrors() != 60*c.during {
 			t.Errorf("%+v: got %v", c, row)
 		}

@@ -25,7 +25,11 @@ const (
 const (
 	askRates    = "rates"    // responses per second, and in `requests_per_second` the load that clients report
 	askBaseline = "baseline" // numbers of responses
+	askCalls    = "calls"    // askRates, and rows with the ports below; release 0.4.0 treats it as askRates
 )
+
+// These mark the rows of Proxies.DrainCalls. No real port has such a name.
+const drainedPort, otherPort = "@drained", "@other"
 
 // HandleSample answers noderpc.DrainSample.
 func (c *Controller) HandleSample(_ context.Context, _ string, payload []byte) ([]byte, error) {
@@ -40,13 +44,29 @@ func (c *Controller) ownSample(question string) []*pb.Traffic {
 	for k, rate := range c.cfg.Proxies.Rates() {
 		all = append(all, &pb.Traffic{Tenant: k.Tenant, Namespace: k.Namespace, Name: k.Name, RequestsPerSecond: rate})
 	}
+	if question != askCalls {
+		return all
+	}
+	drained, others := c.cfg.Proxies.DrainCalls()
+	for port, rows := range map[string][]*pb.Traffic{drainedPort: drained, otherPort: others} {
+		for _, t := range rows {
+			if mayUseGRPC(c.cfg.Views.View(), registry.ServiceOf(t.GetTenant(), t.GetNamespace(), t.GetName())) {
+				t.Port, all = port, append(all, t)
+			}
+		}
+	}
 	return all
 }
 
+type summaries = map[registry.ServiceKey]*pb.ResponseSummary
+
 // sample is the traffic of the callers in this region.
 type sample struct {
-	responses map[registry.ServiceKey]*pb.ResponseSummary
-	load      map[registry.ServiceKey]float64
+	responses, drainedCalls, otherCalls summaries
+	// ejected is the largest fraction of a service's healthy endpoints that a proxy has ejected.
+	load, ejected map[registry.ServiceKey]float64
+	// active is the number of open requests.
+	active map[registry.ServiceKey]uint64
 }
 
 // rate prefers the load reports, which include gRPC clients, but exist only for services with a capacity.
@@ -73,14 +93,30 @@ func (c *Controller) sample(ctx context.Context, question string) sample {
 		})
 	}
 	all.Wait()
-	s := sample{map[registry.ServiceKey]*pb.ResponseSummary{}, map[registry.ServiceKey]float64{}}
-	for _, part := range append(parts, c.ownSample(question)) {
+	return sampleOf(append(parts, c.ownSample(question))...)
+}
+
+func sampleOf(parts ...[]*pb.Traffic) sample {
+	s := sample{
+		responses: summaries{}, drainedCalls: summaries{}, otherCalls: summaries{},
+		load: map[registry.ServiceKey]float64{}, ejected: map[registry.ServiceKey]float64{}, active: map[registry.ServiceKey]uint64{},
+	}
+	for _, part := range parts {
 		for _, t := range part {
 			k, one := registry.ServiceOf(t.GetTenant(), t.GetNamespace(), t.GetName()), &pb.ResponseSummary{Times: t.GetTimes()}
 			for _, n := range t.GetAnswers() {
 				one.Responses, one.Errors = one.GetResponses()+n, n // 5xx is the last class
 			}
-			s.responses[k], s.load[k] = add(s.responses[k], one, 1), s.load[k]+t.GetRequestsPerSecond()
+			switch t.GetPort() {
+			case drainedPort:
+				s.drainedCalls[k] = add(s.drainedCalls[k], one, 1)
+			case otherPort:
+				s.otherCalls[k] = add(s.otherCalls[k], one, 1)
+			default:
+				s.responses[k], s.load[k] = add(s.responses[k], one, 1), s.load[k]+t.GetRequestsPerSecond()
+				s.active[k] += t.GetActiveRequests()
+				s.ejected[k] = max(s.ejected[k], float64(t.GetEjectedBackends())/float64(max(t.GetHealthyBackends(), 1)))
+			}
 		}
 	}
 	return s

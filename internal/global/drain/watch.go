@@ -31,7 +31,13 @@ type watch struct {
 	report          *pb.DrainReport
 	sampled, stored time.Time
 	// excess has the errors of each service beyond its earlier rate. Good periods reduce it.
-	excess map[registry.ServiceKey]float64
+	// otherExcess is the same for otherFailures.
+	excess, otherExcess map[registry.ServiceKey]float64
+	// hung is for how long the requests of each service have hung.
+	hung map[registry.ServiceKey]time.Duration
+	// drainedCalls and the first sample are the baselines of the failures that cause no 5xx response.
+	drainedCalls summaries
+	first        sample
 	// steps are those that this leader has seen, the oldest first.
 	steps []takenStep
 	// good has the last percentage at which each service had responses, and no more errors than usual.
@@ -45,7 +51,11 @@ type takenStep struct {
 }
 
 func newWatch(now time.Time) *watch {
-	return &watch{report: &pb.DrainReport{}, sampled: now, excess: map[registry.ServiceKey]float64{}, good: map[registry.ServiceKey]uint32{}}
+	return &watch{
+		report: &pb.DrainReport{}, sampled: now, good: map[registry.ServiceKey]uint32{}, drainedCalls: summaries{},
+		excess: map[registry.ServiceKey]float64{}, otherExcess: map[registry.ServiceKey]float64{},
+		hung: map[registry.ServiceKey]time.Duration{},
+	}
 }
 
 // watched reports whether the responses of a drain are still counted.
@@ -64,7 +74,7 @@ func (c *Controller) measure(ctx context.Context, v *registry.View, all []*pb.Dr
 		if d.GetPercent() != w.report.GetDrain().GetPercent() {
 			c.refresh(v, d, w.report)
 		}
-		if rose := w.evaluate(d, c.sample(ctx, askRates), now); rose != nil {
+		if rose := w.evaluate(d, c.sample(ctx, w.question(v)), now); rose != nil {
 			rose.ErrorsRose, d.PausedBy, w.stored = true, cmp.Or(d.GetPausedBy(), idOf(selfOf(v))), time.Time{}
 			c.cfg.Log.Warn("stopping a drain, because errors have risen", "id", d.GetId(),
 				"tenant", rose.GetTenant(), "namespace", rose.GetNamespace(), "service", rose.GetName())
@@ -79,10 +89,12 @@ func (w *watch) evaluate(d *pb.Drain, s sample, now time.Time) *pb.DrainedServic
 	}
 	period, since := min(now.Sub(w.sampled), reportLag), w.steps[len(w.steps)-1].since
 	w.sampled = now
-	rose := w.count(s, period)
+	rose := w.count(s, period, d.GetOver() == nil && d.GetEnds() == nil && now.Sub(d.GetIssued().AsTime()) < 2*reportLag+sampleEvery)
 	switch {
 	case d.GetPausedBy() != "" && now.Sub(since) < settleTime:
 		clear(w.excess) // these errors belong to the steps that were undone
+		clear(w.otherExcess)
+		clear(w.hung)
 		return nil
 	case rose == nil, !canGoBack(d, now.Add(noticeTime)):
 		return nil
@@ -109,20 +121,28 @@ func errorRate(s *pb.ResponseSummary) float64 { return s.GetErrors() / cmp.Or(s.
 
 // count adds the responses of a period. It returns a service whose traffic has moved and whose errors have risen,
 // or nil. The traffic of a destination's own callers has not moved, but their errors count too.
-func (w *watch) count(s sample, period time.Duration) (rose *pb.DrainedService) {
+//
+// early is set while the reports can include responses from before an immediate drain. The growing errors of a service that
+// was already failing must not send its traffic back.
+func (w *watch) count(s sample, period time.Duration, early bool) (rose *pb.DrainedService) {
 	for _, row := range w.report.GetServices() {
 		k := serviceOf(row)
 		now, before := s.responses[k], row.GetResponsesBefore()
 		row.ResponsesDuring, row.Rate = add(row.GetResponsesDuring(), now, period.Seconds()), s.rate(k)
+		if early && errorRate(before) > tolerance {
+			continue
+		}
+		w.otherExcess[k] = max(0, w.otherExcess[k]+w.otherFailures(row, s, period)*period.Seconds())
 		usual := 1.25*errorRate(before) + tolerance // frequent errors vary more
-		if now != nil && errorRate(now) <= usual-tolerance/2 && w.excess[k] == 0 {
+		if now != nil && errorRate(now) <= usual-tolerance/2 && w.excess[k]+w.otherExcess[k] == 0 && w.overdue(k, s) < 1 {
 			w.good[k] = w.percentAt(w.sampled.Add(-settleTime))
 		}
 		if before == nil {
 			usual = unknownRate
 		}
 		w.excess[k] = max(0, w.excess[k]+(now.GetErrors()-usual*now.GetResponses())*period.Seconds())
-		if w.excess[k] >= minExcess && (row.GetKept() == "" || row.GetAfter() < row.GetBefore()) {
+		fails := w.hangs(k, s, period) || max(w.excess[k], w.otherExcess[k]) >= minExcess
+		if fails && (row.GetKept() == "" || row.GetAfter() < row.GetBefore()) {
 			rose = row
 		}
 	}
@@ -160,11 +180,12 @@ func (c *Controller) keepReports(ctx context.Context, v *registry.View, next []*
 
 // begin continues the report of an earlier leader, or records the traffic before the first step.
 func (c *Controller) begin(ctx context.Context, v *registry.View, d *pb.Drain) *watch {
-	w := newWatch(time.Now())
+	current, w := c.sample(ctx, askRates), newWatch(time.Now())
+	w.first = current
 	if _, err := c.load(ctx, keyOf(reportPrefix+d.GetId()), w.report); err == nil && find([]*pb.Drain{w.report.GetDrain()}, d) != nil {
 		return w
 	}
-	current, before := c.sample(ctx, askRates), c.baselineOf(ctx, v, d)
+	before := c.baselineOf(ctx, v, d)
 	w.report, w.sampled = c.preview(v, proto.CloneOf(d), current), time.Now().Add(reportLag)
 	for _, row := range w.report.GetServices() {
 		k := serviceOf(row)

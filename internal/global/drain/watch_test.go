@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
@@ -101,4 +102,74 @@ func TestDrain_UndoneDrainAllowsARehearsal(t *testing.T) {
 	w.order(0, &pb.Drain{}, time.Minute)
 	w.expect(t, 0, 100)
 	w.expect(t, time.Minute, 0)
+}
+
+// stopsAfter returns after how many seconds of some traffic a drain is stopped, or 0.
+func stopsAfter(d *pb.Drain, errorsBefore float64, traffic func(second int) []*pb.Traffic) int {
+	start := time.Unix(1000, 0)
+	w := newWatch(start.Add(reportLag))
+	w.first = sampleOf([]*pb.Traffic{failingPercent("", errorsBefore)})
+	d.Issued, d.Verify = timestamppb.New(start), true
+	w.report.Services = []*pb.DrainedService{
+		{Name: "web", Before: 1, ResponsesBefore: &pb.ResponseSummary{Responses: 100, Errors: errorsBefore}},
+	}
+	for second := 6; second < 30; second++ {
+		if w.evaluate(d, sampleOf(traffic(second)), start.Add(time.Duration(second)*time.Second)) != nil {
+			return second
+		}
+	}
+	return 0
+}
+
+func failingPercent(port string, errors float64) *pb.Traffic {
+	return &pb.Traffic{Name: "web", Port: port, Answers: []float64{100 - errors, errors}}
+}
+
+func TestDrain_FailuresWithout5xx(t *testing.T) {
+	calls := func(drained, other float64) []*pb.Traffic {
+		return []*pb.Traffic{failingPercent("", 0), failingPercent(drainedPort, drained), failingPercent(otherPort, other)}
+	}
+	// Bucket 3 ends at 5 ms, and bucket 10 at 1 s.
+	open := func(requests uint64, responses float64, bucket int) []*pb.Traffic {
+		times := append(make([]float64, bucket), responses)
+		return []*pb.Traffic{{Name: "web", ActiveRequests: &requests, Answers: []float64{responses, 0}, Times: times}}
+	}
+	oneEjectedOf := func(healthy uint32) []*pb.Traffic {
+		return []*pb.Traffic{{Name: "web", EjectedBackends: new(uint32(1)), HealthyBackends: &healthy}}
+	}
+	for name, c := range map[string]struct {
+		traffic []*pb.Traffic
+		stops   bool
+	}{
+		"calls fail at the destination":   {calls(0, 50), true},
+		"calls fail in the drained place": {calls(90, 0), false},
+		"calls fail everywhere":           {calls(30, 30), false},
+		"all requests hang":               {open(80, 0, 3), true},
+		"some requests hang":              {open(30, 70, 3), true},
+		"the destination is slower":       {open(8, 10, 10), false},
+		"the callers stop":                {open(0, 0, 3), false},
+		"more streams are open":           {open(80, 100, 3), false},
+		"connections fail":                {oneEjectedOf(2), true},
+		"one of many endpoints fails":     {oneEjectedOf(50), false},
+	} {
+		d := &pb.Drain{Over: durationpb.New(time.Minute), Percent: 10}
+		if got := stopsAfter(d, 0, func(int) []*pb.Traffic { return c.traffic }); (got > 0) != c.stops || (d.GetPercent() == 0) != c.stops {
+			t.Errorf("%s: stopped after %d s at %d%%", name, got, d.GetPercent())
+		}
+	}
+}
+
+// The last report from before the drain arrives late, and has more errors than the one that prompted it.
+func TestDrain_OfAFailingRegionStays(t *testing.T) {
+	for errorsAfter, want := range map[float64]int{0: 0, 100: 11} {
+		got := stopsAfter(&pb.Drain{Percent: 100}, 20, func(second int) []*pb.Traffic {
+			if second < 10 {
+				return []*pb.Traffic{failingPercent("", 80)}
+			}
+			return []*pb.Traffic{failingPercent("", errorsAfter)}
+		})
+		if got != want {
+			t.Errorf("with %g%% errors at the destination, the drain stopped after %d s, want %d", errorsAfter, got, want)
+		}
+	}
 }

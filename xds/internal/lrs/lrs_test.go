@@ -128,3 +128,33 @@ func TestStream(t *testing.T) {
 		}
 	})
 }
+
+func TestCalls(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		v := registry.WithDrains(withCapacity(), []*pb.Drain{{Zone: "a", Percent: 50, AllNamespaces: true}})
+		s := New(Config{
+			Identify: func(context.Context, *corev3.Node) (Client, error) { return proxy, nil },
+			View:     func() *registry.View { return v }, Streams: 1, Log: slog.New(slog.DiscardHandler),
+		})
+		e, db := connect(t, s), registry.ServiceOf("", "", "db")
+		<-e.responses
+		s.Calls()
+		if r := <-e.responses; !r.GetSendAllClusters() {
+			t.Errorf("during a drain: %v", r)
+		}
+		stats := &endpointv3.ClusterStats{ClusterName: "db", UpstreamLocalityStats: []*endpointv3.UpstreamLocalityStats{
+			{Locality: &corev3.Locality{Region: "dc1", Zone: "a"}, TotalSuccessfulRequests: 20},
+			{Locality: &corev3.Locality{Region: "dc1", Zone: "b"}, TotalSuccessfulRequests: 4, TotalErrorRequests: 16},
+		}}
+		e.requests <- &lrsv3.LoadStatsRequest{ClusterStats: []*endpointv3.ClusterStats{stats}}
+		synctest.Wait()
+		if got := s.Calls(); got[Target{db, true}] != (Outcomes{10, 0}) || got[Target{db, false}] != (Outcomes{2, 8}) {
+			t.Errorf("got %v", got)
+		}
+		time.Sleep(callsFor) // virtual
+		e.requests <- &lrsv3.LoadStatsRequest{}
+		if err := <-e.ended; err != nil {
+			t.Errorf("after the drain, the stream ends with %v", err)
+		}
+	})
+}

@@ -52,11 +52,14 @@ type Server struct {
 	changed chan struct{}  // closed when other clients may have to report
 	open    map[string]int // by tenant
 	reports map[*stream]report
+	// callsUntil is when proxies stop reporting for Calls.
+	callsUntil time.Time
 }
 
 // report is the last one of a stream.
 type report struct {
 	rates   map[registry.ServiceKey]float64
+	calls   map[Target]Outcomes
 	expires time.Time
 }
 
@@ -79,9 +82,14 @@ func (s *Server) Step(v *registry.View, c registry.Changes) {
 		s.version, s.tenants = version, plan.TenantsWithCapacity(v)
 	}
 	if !slices.Equal(before, s.tenants) || len(s.tenants) > 0 && (c.All || len(c.Gateways) > 0) {
-		close(s.changed)
-		s.changed = make(chan struct{})
+		s.wake()
 	}
+}
+
+// wake makes the idle streams check whether they are needed. The caller holds the lock.
+func (s *Server) wake() {
+	close(s.changed)
+	s.changed = make(chan struct{})
 }
 
 // Needs reports whether the load of a client matters, and returns a channel that is closed when that may change.
@@ -132,7 +140,7 @@ func (s *Server) count(tenant string, change int) int {
 func (s *Server) store(st *stream, r report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reports[st] = r; len(r.rates) == 0 {
+	if s.reports[st] = r; len(r.rates)+len(r.calls) == 0 {
 		delete(s.reports, st)
 	}
 }

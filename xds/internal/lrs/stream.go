@@ -83,13 +83,13 @@ func (st *stream) leave() {
 
 // idle waits until the client's reports are needed.
 func (st *stream) idle() error {
-	needed, changed := st.Needs(st.client)
+	needed, changed := st.needed()
 	if !needed && st.envoy { // it would continue with the settings of its last stream
 		if err := st.grpc.Send(&lrsv3.LoadStatsResponse{LoadReportingInterval: durationpb.New(never)}); err != nil {
 			return err
 		}
 	}
-	for ; !needed; needed, changed = st.Needs(st.client) {
+	for ; !needed; needed, changed = st.needed() {
 		select {
 		case <-changed:
 		case <-st.stopping:
@@ -124,7 +124,7 @@ func (st *stream) takeReports() error {
 	if err := st.grpc.Send(&lrsv3.LoadStatsResponse{SendAllClusters: true, LoadReportingInterval: durationpb.New(interval)}); err != nil {
 		return err
 	}
-	for needed := true; needed; needed, _ = st.Needs(st.client) {
+	for needed := true; needed; needed, _ = st.needed() {
 		m, err := st.receive()
 		if err != nil {
 			return err
@@ -137,7 +137,11 @@ func (st *stream) takeReports() error {
 			return err
 		}
 		st.expires = time.Now().Add(interval + grace)
-		st.store(st, report{rates, st.expires})
+		next := report{rates: rates, expires: st.expires}
+		if st.countsCalls() {
+			next.calls = st.client.callsOf(st.cfg.View(), m.GetClusterStats(), interval)
+		}
+		st.store(st, next)
 	}
 	return nil
 }
