@@ -81,6 +81,8 @@ type Lookup struct {
 // Result is the answer of a Catalog. The name does not exist if there are no targets.
 type Result struct {
 	Targets []Target
+	// Unavailable is set if there are no targets because their region is lost. The response is then SERVFAIL.
+	Unavailable bool
 	// Nearest is the number of targets, at the start of the list, that precede the others in responses.
 	Nearest int
 	// Namespace and Region contain the targets. They differ from those of the lookup after a failover.

@@ -26,7 +26,7 @@ type consulBuilder struct {
 }
 
 func (b consulBuilder) build(lookup LookupKind, q *query) *rrset {
-	set := &rrset{missing: len(b.Targets) == 0}
+	set := &rrset{missing: len(b.Targets) == 0, unavailable: b.Unavailable}
 	if b.Region != nil && !b.Region.IsLocal() {
 		set.remotes = [][16]byte{b.Region.ID}
 	}

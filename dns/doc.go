@@ -58,10 +58,11 @@
 //	   unless it is a list of addresses below Consul's domain
 //	I2 no packet can make this package panic, recurse, or use memory beyond its limits
 //	I3 queries for other domains, for zone transfers, and of type ANY for native names are refused; nothing is forwarded
-//	I4 the response is SERVFAIL before the first view, and for Consul's names before SetCatalog, and only then
+//	I4 the response is SERVFAIL only before the first view, for Consul's names before SetCatalog, and as Config.Incomplete
+//	   and Result.Unavailable describe
 //	I5 a cached record set is used only while the service (or what Result.Current checks), the order of regions and the
 //	   region in the name are unchanged
-//	I6 an unreachable region never makes a response an error, and empty only if the name specifies it; see plan.Abandoned
+//	I6 an unreachable region makes a response an error or empty only if the name specifies it; see plan.Abandoned
 //	I7 a UDP response to a source outside Config.Trusted is at most three times as large as the query
 //
 // All functions are safe for concurrent use. Run may be called once.

@@ -66,6 +66,8 @@ type rrset struct {
 	lastKnown bool
 	// missing is true if the name does not exist, because the service has no such port or tag.
 	missing bool
+	// unavailable is true if it is unknown whether the name exists.
+	unavailable bool
 	// aliases is true if the records are CNAME records, of which a response has one.
 	aliases bool
 

@@ -10,6 +10,10 @@ import (
 // writeSet adds a record set to the response. The nearest tier comes first; the records of a tier are in random order.
 // Records that do not fit are left out.
 func (r *responder) writeSet(s *scratch, v *registry.View, z zone, set *rrset) rcode {
+	if set.unavailable {
+		s.reply.unset(flagAuthority)
+		return rcodeServer
+	}
 	if set.missing {
 		return r.negative(s, v, z, rcodeName)
 	}

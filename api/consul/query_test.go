@@ -279,6 +279,14 @@ func TestQuery_FailoverToReplicas(t *testing.T) {
 		}
 	}
 
+	reach.Regions[0].State, reach.Regions[0].Staleness = plan.StateSuspect, 1
+	for name, want := range map[string]string{"nearest": "dc3", "listed": "dc3", "both": "dc3", "last": "dc2"} {
+		d, _ := queries.Resolve(v, home, name)
+		if res := queries.Execute(v, d, &query.Execution{Namespace: home, Region: local, Reach: reach}); res.Region.Name != want {
+			t.Errorf("%s selects %s while dc2 is frozen, want %s", name, res.Region.Name, want)
+		}
+	}
+
 	server := dns.New(dns.Config{View: func() *registry.View { return v }, Reach: func() *plan.Reach { return reach }, Region: regionName, Addr: "127.0.0.1:0"})
 	server.SetCatalog(&dnsnames.Names{Catalog: cat, Queries: queries})
 	c.must(server.Listen())
@@ -299,6 +307,16 @@ func TestQuery_FailoverToReplicas(t *testing.T) {
 		m := new(mdns.Msg)
 		if c.must(m.Unpack(server.Exchange(packet, dns.Client{Namespace: home}))); digest(m) != want {
 			t.Errorf("%s:\n got %s\nwant %s", question, digest(m), want)
+		}
+	}
+	reach = &plan.Reach{Regions: []plan.RegionReach{{ID: [16]byte{2}, State: plan.StateAway, Staleness: 1, Lost: true}}}
+	for _, question := range []string{"db.service.dc2.consul A", "none.query.dc2.consul A"} {
+		packet, err := dnsQuestion(t, question).Pack()
+		c.must(err)
+		m := new(mdns.Msg)
+		c.must(m.Unpack(server.Exchange(packet, dns.Client{Namespace: home})))
+		if m.Rcode != mdns.RcodeServerFailure {
+			t.Errorf("%s while dc2 is lost: got %s", question, digest(m))
 		}
 	}
 }

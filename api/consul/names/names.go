@@ -43,7 +43,10 @@ func (n *Names) Lookup(v *registry.View, l *dns.Lookup) dns.Result {
 	}
 	if l.Kind == dns.LookupService || l.Kind == dns.LookupConnect {
 		key := l.Namespace.Service(consulname.Service(l.Name))
-		if !query.Allowed(v, l.Namespace, l.Name, l.Region) || plan.Abandoned(v, l.Reach, key, l.Region) {
+		if !query.Allowed(v, l.Namespace, l.Name, l.Region) {
+			return res
+		}
+		if res.Unavailable = plan.Abandoned(v, l.Reach, key, l.Region); res.Unavailable {
 			return res
 		}
 		reader = avoidDrained(v, reader, l)
@@ -98,6 +101,7 @@ func (n *Names) execute(v *registry.View, l *dns.Lookup, res *dns.Result) {
 		}
 	}
 	res.Namespace, res.Region, res.Personal = selected.Namespace, selected.Region, selected.Personal
+	res.Unavailable = len(res.Targets) == 0 && l.Reach.Of(l.Region.ID).Lost
 	if ttl, err := d.DNS.Duration(); err == nil && d.DNS.TTL != "" {
 		res.TTL = &ttl
 	}
@@ -136,8 +140,8 @@ func owner(v *registry.View, reader catalog.Reader, l *dns.Lookup) (found []dns.
 
 // sameView holds while nothing changes.
 func sameView(v *registry.View) func(*registry.View) bool {
-	at := v.At()
-	return func(now *registry.View) bool { return now.At() == at }
+	seen := weak.Make(v) // on a server that cannot commit, health changes without a new revision
+	return func(now *registry.View) bool { return now == seen.Value() }
 }
 
 // sameService holds while a service is unchanged in some namespaces. A change of a node replaces its instances, and the
