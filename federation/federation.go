@@ -54,6 +54,8 @@ type Config struct {
 	Rates func() map[registry.ServiceKey]float64
 	// LoadFile is where this node keeps the shares that were planned from those rates. It may be empty.
 	LoadFile string
+	// FrozenFile is where this node keeps which regions are frozen. It may be empty.
+	FrozenFile string
 	// Now is the wall clock for invitations and reports; nil is time.Now. Ages and reachability use the monotonic clock.
 	Now    func() time.Time
 	Link   link.Config // without Self, Accept, Log and Meter
@@ -199,7 +201,7 @@ func (f *Federation) makeParts() (err error) {
 	f.reach, err = reach.New(reach.Config{
 		TakenOverAt: f.adopter.TakenOverAt,
 		Here:        here, Peers: f.peers, Ages: f.progress.Ages, Probe: f.cfg.Probe, Ask: f.uplinks.Ask, Redial: f.uplinks.Redial,
-		CanCommit: f.cfg.CanCommit,
+		CanCommit: f.cfg.CanCommit, File: f.cfg.FrozenFile,
 	})
 	f.load = load.New(load.Config{
 		Here: here, View: f.cfg.View, Rates: f.cfg.Rates, Reach: f.reach.Reach, Publish: f.reach.SetLoads, Ask: f.uplinks.Ask,

@@ -65,3 +65,23 @@ func TestFrozen_NotWhileRelayed(t *testing.T) {
 		}
 	})
 }
+
+// The healing cannot finish while one peer is unreachable.
+func TestFrozen_TakeoverOfAHealingRegion(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		backup := a.store.pin()
+		a.put(config("app"), "before")
+		w.converge(time.Minute, a, b, c)
+		a.startsFromBackup(backup)
+		w.heal(a, b)
+		w.until(time.Minute, "the region is frozen", func() bool { return strings.Contains(reached(b.fed(), a).Why, "healing") })
+		b.takesOver(a, false, "is healing")
+		b.takesOver(a, true, "")
+		b.put(config("app"), "after")
+		w.heal(a, c)
+		a.awaitHome("app", b)
+		w.converge(time.Minute, a, b, c)
+		w.wantWritable("app", "beta")
+		w.allShow(config("app"), "after", a, b, c)
+	})
+}

@@ -3,8 +3,10 @@ package xds
 import (
 	"testing"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
+	"supercluster/registry/plan"
 )
 
 // An instance of another region serves while this region has none. For a gRPC client each step is complete once it
@@ -34,4 +36,27 @@ func TestGRPC_FailsOverBetweenRegions(t *testing.T) {
 	r.Unimported("greeter", there)
 	wait.For(t, patience, "the other region is gone", only(here))
 	testxds.RequireNoNacks(t, s)
+}
+
+func TestGRPC_RanksAFrozenRegionLast(t *testing.T) {
+	r := newRegistry(t)
+	near, far := testxds.GRPCBackend(t), testxds.GRPCBackend(t)
+	r.Peers(t, 2)
+	r.ImportedFrom(t, 2, "greeter", near)
+	r.ImportedFrom(t, 3, "greeter", far)
+	s := start(t, r)
+	c := testxds.GRPCClient(t, "greeter", s.address)
+	reaches := func(want int) func() bool {
+		return func() bool {
+			port, err := testxds.Call(c)
+			return err == nil && port == want
+		}
+	}
+	wait.For(t, patience, "the nearer region", reaches(near))
+	reach := testxds.ReachOf(plan.StateSuspect, plan.StateUp)
+	reach.Regions[0].Staleness = 1
+	s.variants.applyReach(reach)
+	wait.For(t, patience, "the region with current health", reaches(far))
+	r.CheckedFrom(t, 3, "greeter", far, pb.Health_HEALTH_CRITICAL)
+	wait.For(t, patience, "the frozen region as the last resort", reaches(near))
 }

@@ -14,17 +14,18 @@ import (
 // noticeWithin is how long a takeover waits for a region with a silent feed to notice that it cannot commit.
 const noticeWithin = 10 * time.Second
 
-// checkLost fails unless the region's feed is silent, and its servers either do not respond or cannot commit. The voters
-// check only the feed, which a server confirms only while it has a majority.
+// checkLost fails unless the region's feed is silent, and its servers do not respond, cannot commit or are fenced.
+// The voters check only the feed, which a server confirms only while it has a majority.
 func (t *takeover) checkLost(ctx context.Context) error {
 	report, responds := t.askCondition(ctx)
-	switch lost, quiet := t.cfg.Peers.Name(t.Region), t.silence(t.Region); {
+	lost, quiet := t.cfg.Peers.Name(t.Region), t.silence(t.Region)
+	switch {
 	case !responds || report.GetCannotCommit():
 		return t.checkSilence(t.self(), quiet)
-	case report.GetFenced():
-		return t.errResponds("it is healing or has a clone")
 	case quiet < silence:
 		return t.checkSilence(t.self(), quiet)
+	case report.GetFenced(): // it accepts no federated writes, but may be about to recover
+		return t.needsForce("region %s responds, but is healing or has a clone", lost)
 	case quiet < noticeWithin:
 		return busy("region %s responds, and may be electing a leader", lost)
 	}
@@ -32,7 +33,8 @@ func (t *takeover) checkLost(ctx context.Context) error {
 	if leader, err := t.askLost(ctx, rpc.Leader); err == nil && len(leader) == 0 {
 		return nil
 	}
-	return t.errResponds("it has a leader")
+	return fault.New(fault.Conflict, "region %s is not lost: region %s still hears it, and it has a leader", lost, t.self()).
+		WithHint("run `supercluster doctor` in that region; to take it over anyway, stop its servers first")
 }
 
 func (t *takeover) askCondition(ctx context.Context) (report *pb.ReachRow, responds bool) {
@@ -51,10 +53,4 @@ func (t *takeover) askLost(ctx context.Context, method rpc.Method) ([]byte, erro
 	ctx, cancel := context.WithTimeout(ctx, time.Second/2)
 	defer cancel()
 	return t.cfg.Ask(ctx, t.Region, method, nil)
-}
-
-func (t *takeover) errResponds(condition string) error {
-	return fault.New(fault.Conflict, "region %s is not lost: region %s still hears it, and %s",
-		t.cfg.Peers.Name(t.Region), t.self(), condition).
-		WithHint("run `supercluster doctor` in that region; to take it over anyway, stop its servers first")
 }

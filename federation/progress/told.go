@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/noderpc"
@@ -124,7 +125,7 @@ const agesWithin = 2 * time.Second
 
 // askAges fetches the ages once.
 func (t *Tracker) askAges(ctx context.Context, leader string) error {
-	ctx, cancel := context.WithTimeout(ctx, agesWithin)
+	ctx, cancel := context.WithTimeout(ctx, election.Of(t.here.Store).Extend(agesWithin, 0.5))
 	defer cancel()
 	asked := time.Now()
 	payload, err := t.here.Store.Call(ctx, leader, MethodAges, nil)

@@ -12,6 +12,7 @@ import (
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/election"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/noderpc"
 	"supercluster/registry/plan"
 )
@@ -34,6 +35,8 @@ type Config struct {
 	Probe func(ctx context.Context, address string) (roundTrip time.Duration, err error)
 	// CanCommit reports whether writes on this node can commit. If it is nil, a linearizable read decides.
 	CanCommit func() bool
+	// File is where this node keeps the frozen regions. It may be empty.
+	File string
 	// TakenOverAt returns when a region was last taken over, or the zero time. It may be nil.
 	TakenOverAt func(region [16]byte) (time.Time, error)
 	// Ask calls a region on this node's link to it. Redial tries to connect at once if that link is down.
@@ -48,6 +51,7 @@ type Monitor struct {
 	here    *local.Region
 	now     atomic.Pointer[plan.Reach]
 	metrics *metrics
+	saved   frozenRanks // the content of Config.File
 
 	mu       sync.Mutex
 	machine  *liveness.Machine
@@ -58,9 +62,10 @@ type Monitor struct {
 	moved    chan struct{} // closed and replaced when Reach changes
 }
 
-// New returns a Monitor without regions.
+// New returns a Monitor that knows only the regions in Config.File.
 func New(cfg Config) (*Monitor, error) {
 	r := &Monitor{cfg: cfg, here: cfg.Here, machine: liveness.New(), failures: map[[16]byte]string{}, clocks: newClocks(), moved: make(chan struct{})}
+	r.restore()
 	r.judged = r.machine.Reach()
 	r.now.Store(r.judged)
 	var err error
@@ -71,6 +76,9 @@ func New(cfg Config) (*Monitor, error) {
 // Run sends the state to the other nodes of the region whenever this node leads, until ctx ends.
 func (r *Monitor) Run(ctx context.Context) error {
 	defer r.metrics.stop()
+	var saving sync.WaitGroup
+	defer saving.Wait()
+	saving.Go(func() { r.keepSaved(ctx) })
 	return r.spread(ctx)
 }
 
@@ -89,6 +97,9 @@ func (r *Monitor) stamp() time.Duration { return time.Duration(r.cfg.Ages.Stamp(
 
 // Lead probes and evaluates all peers until ctx ends. Only the leader calls it.
 func (r *Monitor) Lead(ctx context.Context) error {
+	if !lifecycle.Await(ctx, r.cfg.Peers.Known()) { // an empty list would drop the restored regions
+		return nil
+	}
 	var all sync.WaitGroup
 	defer all.Wait()
 	ends := map[[16]byte]context.CancelFunc{}
