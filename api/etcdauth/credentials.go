@@ -16,6 +16,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/security/fairqueue"
 	"supercluster/internal/security/sourcelimit"
@@ -33,6 +34,8 @@ type Config struct {
 	// Header returns the header of a response at the current revision.
 	Header   func() *etcdserverpb.ResponseHeader
 	Failures *authn.Failures
+	// ElectionTimeout extends the wait for a user that another node has created. Zero means the default.
+	ElectionTimeout time.Duration
 }
 
 // Authenticator authenticates the callers of the etcd API.
@@ -228,7 +231,7 @@ func (a *Authenticator) byUserToken(ctx context.Context, in registry.NamespaceKe
 		if reread || !a.rereads.Allow(limitKey{source: authn.Source(ctx)}) {
 			return a.reject(ctx, authn.ReasonUnknown, errInvalidToken)
 		}
-		waitCtx, cancel := context.WithTimeout(ctx, rereadTimeout)
+		waitCtx, cancel := context.WithTimeout(ctx, election.Timeout(a.cfg.ElectionTimeout).Extend(rereadTimeout, 0.5))
 		_ = a.cfg.Core.Reads.CatchUp(waitCtx) // a node without a leader uses what it has
 		cancel()
 	}

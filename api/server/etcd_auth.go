@@ -5,6 +5,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/etcdauth"
+	"supercluster/internal/base/election"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -12,7 +13,8 @@ import (
 // createEtcdAuth creates the authenticator of the etcd listener, and registers its Auth service.
 func (s *Server) createEtcdAuth() {
 	s.etcd.auth = etcdauth.New(etcdauth.Config{
-		Core: s.core, Views: s.cfg.Views, Native: s.cfg.Principal, Header: s.etcd.api.Latest, Failures: s.failures,
+		ElectionTimeout: election.Of(s.cfg.Region).Duration(),
+		Core:            s.core, Views: s.cfg.Views, Native: s.cfg.Principal, Header: s.etcd.api.Latest, Failures: s.failures,
 	})
 	s.registerIn(&s.etcd.methodTable, s.etcd.auth.Service())
 }

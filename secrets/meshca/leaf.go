@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry/workload"
@@ -134,7 +135,7 @@ func (a *Authority) ensureActive(ctx context.Context) (*pb.StoredAuthority, erro
 	if s != nil {
 		within = extendWithin
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, election.Of(a.cfg.Region).Extend(within, 0.5))
 	defer cancel()
 	next, err := a.createOrExtend(ctx)
 	switch {
