@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 )
 
@@ -156,7 +157,7 @@ func (f *forwarder) call(r *Runner, hops byte, targets []*pb.HeartbeatTarget) (u
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "cannot encode heartbeats")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), election.Timeout(r.cfg.ElectionTimeout).Extend(callTimeout, 0.25))
 	defer cancel()
 	answer, err := r.cfg.Call(ctx, f.node, HeartbeatMethod, payload)
 	if err != nil {

@@ -44,6 +44,10 @@ type Config struct {
 	Views Views
 	// Propose writes one operation, as Region.Propose does.
 	Propose func(ctx context.Context, op record.Op) (record.Result, error)
+	// CanCommit reports whether writes on this node can commit. If nil, they always can.
+	CanCommit func() bool
+	// ElectionTimeout extends the waits for writes and for other nodes. Zero means the default.
+	ElectionTimeout time.Duration
 	// Node is the name of this node.
 	Node string
 	// Alive returns the names of the region's live nodes, this one included, sorted. If nil, this node is the only
@@ -94,9 +98,10 @@ type Runner struct {
 	sessions *sessions
 	writer   *writer
 	tasks    tasks
-	nodes    atomic.Pointer[nodeSet] // nil until Run
-	active   atomic.Int64            // number of active checks, for the metrics
-	adopted  signal                  // signalled when the loop has applied a view
+	nodes    atomic.Pointer[nodeSet]      // nil until Run
+	active   atomic.Int64                 // number of active checks, for the metrics
+	adopted  signal                       // signalled when the loop has applied a view
+	observed atomic.Pointer[observedView] // nil while this node can commit
 	filter   *addressFilter
 	changes  chan change
 	results  chan result

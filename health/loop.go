@@ -47,6 +47,8 @@ type loop struct {
 	removals removals
 	// applied is true once a first view was applied.
 	applied bool
+	// stalled is true while this node cannot commit, and unobserved if the observed view lacks a transition.
+	stalled, unobserved bool
 	// last is when the loop last woke, paused when the last pause of more than maxGap ended. gap is the longest pause
 	// since the timer wheel last advanced.
 	last, paused, gap time.Duration
@@ -134,6 +136,7 @@ func (l *loop) onTick(now time.Duration) {
 		return
 	}
 	l.nodesRead = now
+	l.followCommits()
 	if names := l.alive(); !slices.Equal(names, l.nodes.names) {
 		l.log.Info("health: the live nodes of the region changed; reassigning checks", "before", l.nodes.names, "now", names)
 		l.nodes = newNodeSet(names)
@@ -235,11 +238,11 @@ func (l *loop) finish(res result) {
 		// The status from the registration has no output of a probe yet.
 		j.initial, changed, next.Output = false, true, check.Clip(out.output)
 	}
-	j.state = next
+	j.state, l.unobserved = next, l.unobserved || changed
 	// If nodes disagreed about the owner for a moment, another one may have written its status last: write ours
 	// again.
 	overwritten := j.written != next.Health && l.view.At().Data >= j.wrote && !l.writer.holds(j.key)
-	if changed || overwritten {
+	if (changed || overwritten) && (!l.stalled || l.nodes.owner(checkHash(j.key)) == l.cfg.Node) {
 		l.writer.add(transition{key: j.key, state: next})
 	}
 }

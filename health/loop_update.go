@@ -160,7 +160,7 @@ func (l *loop) updateSession(in *registry.InstanceView, i int) {
 func (l *loop) updateJob(service *pb.Service, in *registry.InstanceView, i int, when timing) {
 	def := in.Checks[i]
 	key := in.Key.Check(def.GetId())
-	if !l.owns(checkHash(key), in) {
+	if in.Instance.GetDraining() || !l.stalled && !l.owns(checkHash(key), in) {
 		l.drop(key)
 		return
 	}

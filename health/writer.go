@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -224,7 +225,7 @@ func (w *writer) write(ctx context.Context, items []item) []item {
 }
 
 func (w *writer) propose(ctx context.Context, op record.Op) (revision uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, election.Timeout(w.cfg.ElectionTimeout).Extend(writeTimeout, 1))
 	defer cancel()
 	res, err := w.cfg.Propose(ctx, op)
 	if err == nil {

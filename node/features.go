@@ -26,7 +26,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	if err := errors.Join(auditing.err, keyRing.err, meshCA.err, xdsServer.err, backups.err); err != nil {
 		return nil, nil, err
 	}
-	dnsServer := newDNS(e, later) // opens its port before federation does
+	dnsServer := newDNS(e, checker, later) // opens its port before federation does
 	if dnsServer.err != nil {
 		return nil, nil, dnsServer.err
 	}
@@ -73,6 +73,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		task("xds streams", proxies.Drain), // stops before the API, which would wait for streams that clients never end
 		newLimits(e),
 		federating,
+		newDiskProbe(e, later),
 		newProxyDependencies(e, peers),
 		sharedAccess,
 		secretReplication,

@@ -11,6 +11,7 @@ func newHealth(e env) (*health.Runner, feature) {
 	allowLinkLocal := e.config.Health.AllowLinkLocal
 	runner := health.New(health.Config{
 		Views: e.live, Propose: e.region.Propose, Node: e.config.Node, Alive: e.region.Working, Announce: e.region.SetWorking,
+		CanCommit: e.region.CanCommit, ElectionTimeout: e.config.RaftElectionTimeout,
 		Call: e.region.Call, AllowLinkLocal: allowLinkLocal, Own: e.ownAddresses(), Log: e.log("health"), Meter: e.meter("health"),
 	})
 	return runner, feature{

@@ -460,7 +460,14 @@ func cmdResolve(ts *testscript.TestScript, _ bool, args []string) {
 	r := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, ts.Getenv("DNS"))
 	}}
-	addrs, err := r.LookupHost(context.Background(), args[0])
+	var addrs []string
+	var err error
+	if !wait.Until(30*time.Second, 100*time.Millisecond, func() bool { // further arguments are the addresses to wait for
+		addrs, err = r.LookupHost(context.Background(), args[0])
+		return len(args) == 1 || slices.Equal(addrs, args[1:])
+	}) {
+		ts.Fatalf("got %v, %v", addrs, err)
+	}
 	ts.Check(err)
 	fmt.Fprintln(ts.Stdout(), strings.Join(addrs, "\n"))
 }
