@@ -26,5 +26,5 @@
 //	I7 an instance that recovered is never removed, nor are many instances at once
 //	I8 the header values and the body of a check never appear in its output
 //
-// ObservedView, Heartbeat, Report and HandleHeartbeat are safe for concurrent use. Run may be called once.
+// Observed, Heartbeat, Report and HandleHeartbeat are safe for concurrent use. Run may be called once.
 package health

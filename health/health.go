@@ -95,17 +95,18 @@ type Runner struct {
 	// probe runs one probe. Tests replace it.
 	probe func(ctx context.Context, t target, conn io.Closer) outcome
 
-	sessions *sessions
-	writer   *writer
-	tasks    tasks
-	nodes    atomic.Pointer[nodeSet]      // nil until Run
-	active   atomic.Int64                 // number of active checks, for the metrics
-	adopted  signal                       // signalled when the loop has applied a view
-	observed atomic.Pointer[observedView] // nil while this node can commit
-	filter   *addressFilter
-	changes  chan change
-	results  chan result
-	ready    chan struct{}
+	sessions        *sessions
+	writer          *writer
+	tasks           tasks
+	nodes           atomic.Pointer[nodeSet]     // nil until Run
+	active          atomic.Int64                // number of active checks, for the metrics
+	adopted         signal                      // signalled when the loop has applied a view
+	observed        atomic.Pointer[uncommitted] // nil unless commits fail
+	observedChanged signal
+	filter          *addressFilter
+	changes         chan change
+	results         chan result
+	ready           chan struct{}
 
 	// ordered makes reports and expiries reach the writer in the order in which they changed their sessions.
 	ordered sync.Mutex

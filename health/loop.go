@@ -47,8 +47,9 @@ type loop struct {
 	removals removals
 	// applied is true once a first view was applied.
 	applied bool
-	// stalled is true while this node cannot commit, and unobserved if the observed view lacks a transition.
+	// stalled is true while this node cannot commit, and unobserved if the uncommitted results may have changed.
 	stalled, unobserved bool
+	stalledAt           time.Duration
 	// last is when the loop last woke, paused when the last pause of more than maxGap ended. gap is the longest pause
 	// since the timer wheel last advanced.
 	last, paused, gap time.Duration
@@ -136,7 +137,7 @@ func (l *loop) onTick(now time.Duration) {
 		return
 	}
 	l.nodesRead = now
-	l.followCommits()
+	l.followCommits(now)
 	if names := l.alive(); !slices.Equal(names, l.nodes.names) {
 		l.log.Info("health: the live nodes of the region changed; reassigning checks", "before", l.nodes.names, "now", names)
 		l.nodes = newNodeSet(names)
@@ -152,7 +153,7 @@ func (l *loop) onTick(now time.Duration) {
 
 // apply updates jobs and sessions to a new view.
 func (l *loop) apply(c change) {
-	l.view = c.view
+	l.view, l.unobserved = c.view, true
 	when := atOnce
 	if !l.applied {
 		l.applied, when = true, spread

@@ -14,7 +14,7 @@ import (
 )
 
 // Two nodes survive the loss of the majority. Each must know the results of the other's checks too.
-func TestObservedView_WithoutAMajority(t *testing.T) {
+func TestObserved_WithoutAMajority(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r, w := newRegion(t), newBackends()
 		var stalled atomic.Bool
@@ -36,12 +36,31 @@ func TestObservedView_WithoutAMajority(t *testing.T) {
 		spare.Port = 81
 		r.register(spare)
 		r.register(tcpInstance("db", "only", 1))
+		var followed atomic.Int64
+		ended := make(chan error, 1)
+		go func() {
+			ended <- nodes[0].Observed().Follow(t.Context(), func(v *registry.View, c registry.Changes) error {
+				s, _ := v.Service(registry.ServiceOf("", "", "web"))
+				if _, changed := c.Services[s.Key]; changed || c.All {
+					followed.Store(int64(s.Counts.Passing))
+				}
+				return nil
+			})
+		}()
+		t.Cleanup(func() {
+			if err := <-ended; err != nil {
+				t.Error(err)
+			}
+		})
 		expect := func(web, db int) {
 			t.Helper()
 			time.Sleep(6 * time.Second) // virtual
+			if got := followed.Load(); got != int64(web) {
+				t.Fatalf("a follower has %d passing instances, want %d", got, web)
+			}
 			for _, n := range nodes {
 				for name, want := range map[string]int{"web": web, "db": db} {
-					if s, _ := n.ObservedView().Service(registry.ServiceOf("", "", name)); s.Counts.Passing != want {
+					if s, _ := n.Observed().View().Service(registry.ServiceOf("", "", name)); s.Counts.Passing != want {
 						t.Fatalf("%s shows %+v for %s, want %d passing", n.cfg.Node, s.Counts, name, want)
 					}
 				}
@@ -53,8 +72,9 @@ func TestObservedView_WithoutAMajority(t *testing.T) {
 		expect(1, 1)
 		w.set(passing, backend)
 		expect(9, 1)
-		stalled.Store(false)
 		w.set(critical, backend)
+		expect(1, 1)
+		stalled.Store(false)
 		expect(1, 0)
 		if jobs := nodes[0].active.Load() + nodes[1].active.Load(); jobs != 10 {
 			t.Errorf("the nodes run %d checks, want 10", jobs)

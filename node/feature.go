@@ -8,6 +8,7 @@ import (
 
 	"supercluster/api/server"
 	"supercluster/federation"
+	"supercluster/health"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/drain"
 	"supercluster/node/internal/sharedaccess"
@@ -51,6 +52,8 @@ type env struct {
 	*process
 	region *region.Region
 	live   *live.Runner
+	// observed is live with the results of checks that this node cannot commit. It is set once the checks exist.
+	observed health.Views
 	// gated is region for the features that serve clients.
 	gated gatedRegion
 }

@@ -21,12 +21,13 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	keys, keyRing := newKeyRing(e, later)
 	authority, meshCA := newMeshCA(e, keys.ring, later)
 	checker, healthChecks := newHealth(e)
+	e.observed = checker.Observed()
 	proxies, xdsServer := newXDS(e, keys.envelope, authority, api, later)
 	schedules, backups := newBackupSchedules(e, api)
 	if err := errors.Join(auditing.err, keyRing.err, meshCA.err, xdsServer.err, backups.err); err != nil {
 		return nil, nil, err
 	}
-	dnsServer := newDNS(e, checker, later) // opens its port before federation does
+	dnsServer := newDNS(e, later) // opens its port before federation does
 	if dnsServer.err != nil {
 		return nil, nil, dnsServer.err
 	}

@@ -24,7 +24,7 @@ func newXDS(e env, key *envelope.Key, authority *meshca.Authority, api *pendingA
 	}
 	table := connections.NewTable(all, e.log("api"))
 	cfg := xds.Config{
-		Views: e.live, Reaches: later, Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node,
+		Views: e.observed, Reaches: later, Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node,
 		Copies: later, CanCommit: e.region.CanCommit,
 		Secrets: key, Synced: e.synced, Recent: e.recent, Leaderless: e.region.Leaderless, Store: e.gated,
 		Level: e.featureLevel, Authority: authority, Connections: table,

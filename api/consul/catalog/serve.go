@@ -90,7 +90,7 @@ func (c *Catalog) Begin(ctx context.Context, req *endpoint.Request) (Reader, err
 		return Reader{}, err
 	}
 	if !req.Stale {
-		if err := c.catchUp(ctx, req.Consistent); err != nil {
+		if err := c.catchUp(ctx, req); err != nil {
 			return Reader{}, err
 		}
 	}
@@ -110,14 +110,21 @@ func (c *Catalog) Begin(ctx context.Context, req *endpoint.Request) (Reader, err
 
 // catchUp waits until the view has every write that any server has acknowledged. Concurrent reads
 // share one round trip to the leader. A region's only server has acknowledged all writes itself.
-func (c *Catalog) catchUp(ctx context.Context, consistent bool) error {
+func (c *Catalog) catchUp(ctx context.Context, req *endpoint.Request) error {
 	reads := c.cfg.Core.Reads
-	if nodes := c.cfg.Views.View().Nodes(); !consistent && len(nodes) == 1 && nodes[0].GetName() == c.cfg.Node {
+	if nodes := c.cfg.Views.View().Nodes(); !req.Consistent && len(nodes) == 1 && nodes[0].GetName() == c.cfg.Node {
 		if f := reads.Freshness(); time.Duration(f.AgeNanos) < soleServerAge {
 			return c.cfg.Views.Wait(ctx, f.Positions)
 		}
 	}
-	return reads.CatchUp(ctx)
+	err := reads.CatchUp(ctx)
+	if fault.Is(err, fault.Unavailable) && !req.Consistent {
+		// As in Consul, a read of another datacenter needs no leader in this one. The response has the age of the replica.
+		if r, readErr := c.Read(c.cfg.Views.View(), req.Namespace, req.Datacenter); readErr == nil && !r.region.IsLocal() {
+			return nil
+		}
+	}
+	return err
 }
 
 // AwaitReplica waits until the replica of another region is confirmed to have every write from before the call.
@@ -181,7 +188,7 @@ func (c *Catalog) block(ctx context.Context, req *endpoint.Request, q *query, t 
 			if req.Stale {
 				return nil
 			}
-			return c.catchUp(ctx, req.Consistent) // this node may have been cut off in the meantime
+			return c.catchUp(ctx, req) // this node may have been cut off in the meantime
 		case <-state.changed:
 		}
 		state = c.indexes.state(t, w)
