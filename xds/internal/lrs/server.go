@@ -140,7 +140,8 @@ func (s *Server) count(tenant string, change int) int {
 func (s *Server) store(st *stream, r report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reports[st] = r; len(r.rates)+len(r.calls) == 0 {
+	s.reports[st] = r
+	if len(r.rates)+len(r.calls) == 0 {
 		delete(s.reports, st)
 	}
 }
