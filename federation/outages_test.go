@@ -97,3 +97,22 @@ func TestRemoval_GrantAndOutcomes(t *testing.T) {
 		}
 	})
 }
+
+func TestRemoval_IsRelayed(t *testing.T) {
+	withStrangers(t, func(t *testing.T, w *world, a, b, _ *site) {
+		w.forward = func(context.Context, *ForwardedCall) ([]byte, error) {
+			return nil, fault.New(fault.Denied, "it has arrived")
+		}
+		far, lost := w.stranger("delta"), w.stranger("epsilon")
+		for _, s := range []*site{b, far, lost} {
+			s.joinsWith(a.invitesMember("default"))
+		}
+		w.awaitMembers(a, b, far, lost)
+		lost.servers[0].stop()
+		w.cut(a, far)
+		w.until(time.Minute, "the response of delta", func() bool {
+			got, err := a.fed().Admin().RemoveInPeers(t.Context(), lost.id, false, &pb.ForwardedCall{})
+			return err == nil && len(got) == 2 && got[1].GetReason() == "it has arrived"
+		})
+	})
+}

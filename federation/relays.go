@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -24,7 +25,7 @@ type relays struct {
 func newRelays(f *Federation, l link.Config) (r *relays, err error) {
 	r = &relays{f: f}
 	r.Relay = relay.New(relay.Config{
-		Link: l, Responds: f.uplinks.Responds, Send: r.send, Execute: f.answerForward,
+		Link: l, Responds: f.uplinks.Responds, Send: r.send, Execute: r.execute,
 		Peers: func() (ids [][16]byte) {
 			peers, _ := f.peers.List()
 			for _, p := range peers {
@@ -61,6 +62,31 @@ func (r *relays) deliver(ctx context.Context, home [16]byte, call []byte) ([]byt
 			WithHint("retry with the same request id, or read the record to check the outcome")
 	}
 	return a.Body, a.Err
+}
+
+// removalPrefix marks a relayed rpc.Remove. No forwarded call starts with it, so release 0.4.0 rejects it as malformed.
+const removalPrefix = "\x00remove\x00"
+
+// remove sends rpc.Remove from the leader.
+func (r *relays) remove(ctx context.Context, peer [16]byte, payload []byte) ([]byte, error) {
+	if !r.f.uplinks.Responds(peer) {
+		switch a, err := r.Call(ctx, peer, append([]byte(removalPrefix), payload...)); {
+		case err != nil: // a removal can be repeated
+		case fault.Is(a.Err, fault.Invalid):
+			return nil, fault.Wrap(fault.Unsupported, a.Err, "the peer does not accept relayed removals")
+		default:
+			return a.Body, a.Err
+		}
+	}
+	return r.f.uplinks.Ask(ctx, peer, rpc.Remove, payload)
+}
+
+// execute serves a call that has arrived through a relay.
+func (r *relays) execute(ctx context.Context, from [16]byte, call []byte) ([]byte, error) {
+	if payload, isRemoval := bytes.CutPrefix(call, []byte(removalPrefix)); isRemoval {
+		return r.f.answerRemove(ctx, from, payload)
+	}
+	return r.f.answerForward(ctx, from, call)
 }
 
 // relayedPacket takes the place of the region in a MethodForward that has a peer and a packet for it.

@@ -15,7 +15,6 @@ import (
 	"supercluster/federation/internal/outage"
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
-	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/removal"
@@ -123,7 +122,7 @@ func (a Admin) RemoveInPeers(ctx context.Context, region [16]byte, dryRun bool, 
 
 func (f *Federation) askToRemove(ctx context.Context, p *peering.Peer, region [16]byte, payload []byte) *pb.PeerRemoval {
 	out, resp := &pb.PeerRemoval{Region: f.peers.Name(p.ID)}, &pb.RemovePeerEverywhereResponse{}
-	body, err := f.uplinks.Ask(ctx, p.ID, rpc.Remove, payload)
+	body, err := f.relays.remove(ctx, p.ID, payload)
 	if err == nil && (proto.Unmarshal(body, resp) != nil || len(resp.GetMembers()) != 1 ||
 		!removal.Succeeded(resp.GetMembers()[0].GetState())) {
 		err = fault.New(fault.Invalid, "its response is malformed")

@@ -3,6 +3,7 @@ package native
 import (
 	"context"
 	"slices"
+	"time"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -65,6 +66,11 @@ func (f federationService) removeHere(ctx context.Context, admin federation.Admi
 	}
 	if err := admin.CheckRemovable(peer); err != nil {
 		return nil, err
+	}
+	if len(f.api.cfg.Views.View().Policy().EndsWith(idText(region), time.Now())) > 0 {
+		name, self := admin.Name(region), out.GetRegion()
+		return nil, fault.New(fault.Conflict, "region %s is still the home of tokens in region %s, and removing it would end them", name, self).
+			WithHint("take it over first with `supercluster region adopt %s`, or remove it in %s without --everywhere", name, self)
 	}
 	p := f.api.newPreview()
 	if _, err := p.removal(ctx, &pb.RemovePeerRequest{Region: idText(region)}); err != nil {

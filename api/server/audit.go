@@ -231,6 +231,9 @@ func describeResult(c *call, e *audit.Entry, decided []core.Decided) []core.Deci
 	if detail := keyaudit.Detail(c.shared.Request); detail != "" {
 		e.Reason = detail
 	}
+	if req, ok := c.shared.Request.(interface{ GetDryRun() bool }); ok && req.GetDryRun() {
+		e.Reason = strings.TrimSuffix("dry run; "+e.Reason, "; ")
+	}
 	switch resp := c.audited.response.(type) {
 	case *pb.TxnResponse:
 		req, _ := c.shared.Request.(*pb.TxnRequest)
