@@ -180,8 +180,7 @@ func (c *contact) rejected(peer string, cause error) *pb.FederationProblem {
 		return &pb.FederationProblem{
 			Code: "peer-rejects", Region: peer, Command: "supercluster region peer invite",
 			Summary: fmt.Sprintf("region %q rejects the certificate of this region: it has removed this region, has other keys for it, "+
-				"was restarted empty, or has a wrong clock; "+
-				"accept a new invitation there, with --replace-keys if this region has new keys, or remove it here too", peer),
+				"or has a wrong clock; accept a new invitation there, with --replace-keys if this region has new keys, or remove it here too", peer),
 		}
 	}
 	return &pb.FederationProblem{

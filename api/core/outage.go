@@ -28,20 +28,29 @@ func (w *Writes) ReportOutage(c *Call, before *registry.View, response any, err 
 	if err != nil {
 		return region.ExplainWrite(err)
 	}
-	resp, ok := response.(interface{ GetHeader() *pb.WriteHeader })
-	if !ok || resp.GetHeader() == nil || resp.GetHeader().GetForwarded() {
-		return nil
-	}
 	// An override needs the permission for its target, but stays in its region.
 	cause := region.Isolation()
 	if cause == "" || strings.Contains(c.Method, pb.OverrideService_ServiceDesc.ServiceName) {
 		return nil
 	}
 	if after := w.cfg.Views.View(); w.leavesRegion(c, before) || w.leavesRegion(c, after) {
-		resp.GetHeader().Warning = new(fmt.Sprintf("this write has no copy in another region, because region %s %s: it has no effect elsewhere "+
+		addWarning(response, fmt.Sprintf("this write has no copy in another region, because region %s %s: it has no effect elsewhere "+
 			"yet, and is lost or set aside if the region is taken over; see `supercluster federation status`", after.HomeOf(nil), cause))
 	}
 	return nil
+}
+
+func addWarning(response any, text string) {
+	switch r := response.(type) {
+	case *pb.PutPlacementResponse:
+		r.Warnings = append(r.Warnings, text)
+	case *pb.DeletePlacementResponse:
+		r.Warnings = append(r.Warnings, text)
+	case interface{ GetHeader() *pb.WriteHeader }:
+		if h := r.GetHeader(); h != nil && !h.GetForwarded() {
+			h.Warning = &text
+		}
+	}
 }
 
 // leavesRegion reports whether a call was allowed to change a record that other regions receive.

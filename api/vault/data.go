@@ -194,6 +194,7 @@ func (h *Handler) putVersion(req *request, put *pb.PutSecretRequest) (response, 
 func written(req *request, resp *pb.PutSecretResponse) response {
 	m := resp.GetSecret()
 	req.warnings = append(req.warnings, resp.GetWarnings()...)
+	req.noCopy = resp.GetHeader().GetWarning()
 	metadata := describeVersion(secretspec.Version(m, 0), m.GetLabels())
 	metadata.Version = m.GetStatus().GetVersion()
 	return response{data: metadata}

@@ -93,6 +93,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		resp = req.explain(req.noteInvalidToken(failure(err), err))
 	}
+	if req.noCopy != "" && resp.data != nil { // an outage must not change the status 204, which some clients require
+		req.warnings = append(req.warnings, req.noCopy)
+	}
 	resp.send(w, req.warnings)
 }
 

@@ -72,6 +72,7 @@ type request struct {
 	// name is the secret, the folder or another object in the path.
 	tenant, namespace, name string
 	warnings                []string
+	noCopy                  string // the warning of a write that reaches no other region
 	// namedTenant is set if the namespace header has the name of the tenant instead of a namespace.
 	namedTenant bool
 }

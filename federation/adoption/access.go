@@ -55,7 +55,7 @@ func (t *takeover) takeAccess(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.cfg.Access().Adopt(ctx, t.Region, t.Principal, t.DryRun, t.progress)
+	return cmp.Or(t.cfg.Access().Adopt(ctx, t.Region, t.Principal, t.DryRun, t.progress), t.listForeignSecrets())
 }
 
 // checkAccess surveys the oldest namespace of each tenant that the lost region federates.

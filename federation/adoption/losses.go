@@ -36,23 +36,35 @@ func withDependents(o RegionOrder, records []*pb.RecordCount) []*pb.RecordCount 
 
 // checkRemaining fails if anything would be lost without Force. A dry run reports it instead.
 func (a *Adopter) checkRemaining(o RegionOrder, progress *pb.MoveProgress) error {
-	var lost []string
+	var lost, keys []string
 	for _, n := range progress.GetRemaining() {
 		if !slices.Contains(expendable, record.KindNamed(n.GetKind())) {
 			lost = append(lost, lossText(n))
+		}
+		if n.GetKind() == record.KindKV.Name() || n.GetKind() == record.KindSecret.Name() {
+			keys = append(keys, countText(n))
 		}
 	}
 	progress.RequiresForce = len(lost) > 0 && !o.Force
 	if !progress.GetRequiresForce() || o.DryRun {
 		return nil
 	}
+	if len(keys) == len(lost) {
+		return fault.New(fault.Conflict, "keys or secrets exist only in region %s (%s)", a.self(), strings.Join(keys[:min(len(keys), 5)], ", ")).
+			WithHint("add the new home to the regions of the secrets, or back up what you need and use --force; "+
+				"--dry-run lists all of them (%s)", firstFew(lost, len(lost), "; "))
+	}
 	return fault.New(fault.Conflict, "services or records exist only in region %s (%s)", a.self(), firstFew(lost, len(lost), "; ")).
 		WithHint("run the services elsewhere, and add the new home to the regions of secrets and certificates, " +
 			"or back up what you need and use --force; --dry-run lists all of them")
 }
 
+func countText(n *pb.RecordCount) string {
+	return fmt.Sprintf("%s: %d in %s/%s", n.GetKind(), n.GetCount(), n.GetTenant(), n.GetNamespace())
+}
+
 func lossText(n *pb.RecordCount) string {
-	text := fmt.Sprintf("%s: %d in %s/%s", n.GetKind(), n.GetCount(), n.GetTenant(), n.GetNamespace())
+	text := countText(n)
 	if len(n.GetNames()) > 0 {
 		text += ": " + firstFew(n.GetNames(), int(n.GetCount()), ", ")
 	}

@@ -45,6 +45,10 @@ func destinations(rows state.Reader, v *registry.View, id secretID, m *pb.Secret
 		case !known:
 			d.removed = true
 			d.obstacle = fmt.Sprintf("region %s is no longer a peer: peer with it again, or remove it from the regions of the secret", status.GetRegionId())
+			if _, replaced := v.RegionNamed(status.GetRegion()); replaced {
+				d.obstacle += fmt.Sprintf("; the current %s is another region: to send it a copy, "+
+					"run `supercluster secret put %s --regions LIST` without that name, and then with it", status.GetRegion(), m.GetName())
+			}
 		case space == nil:
 			d.obstacle = fmt.Sprintf("namespace %q %s", m.GetNamespace(), notFederated)
 		default:

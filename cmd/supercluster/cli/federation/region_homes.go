@@ -37,7 +37,7 @@ had appear in ` + "`federation superseded`.",
 			}
 			notePaused(t, p, "this region")
 			noteAccess(t, p, "this region")
-			t.Note("only in %s: its keys, logins, and the tokens, roles and bindings without `regions`", args[0])
+			t.Note("only in %s: its keys, logins, and the secrets, tokens, roles and bindings without `regions`", args[0])
 			if len(p.GetPlacements())+len(p.GetRemaining())+len(p.GetAccess()) == 0 {
 				t.Note("region %s is the home of nothing that this region can take over", args[0])
 			} else if done {
@@ -97,7 +97,11 @@ nothing here, but the other regions stop sending traffic to the instances of thi
 			}
 			notePaused(t, p, *to)
 			noteAccess(t, p, *to)
-			t.Note("only in %s: its audit log, tokens, roles and bindings, except the shared ones", args[0])
+			except := ""
+			if len(p.GetAccess()) > 0 {
+				except = ", except the shared ones"
+			}
+			t.Note("only in %s: its audit log, tokens, roles and bindings%s", args[0], except)
 			for _, n := range p.GetRemaining() {
 				if n.GetReason() != "" {
 					t.Note("fails without %s: %s in %s/%s%s (%s)",

@@ -208,6 +208,7 @@ revoking NAME@ORIGIN revokes it everywhere.`,
 					t.Note("%s revoked", tokenText(token))
 					if home := cmp.Or(token.GetHome(), token.GetOrigin()); home != "" {
 						t.Note("this applies only to this region; to revoke it everywhere, revoke it in region %s", home)
+						t.Note("in %s, run: supercluster token revoke %s -t %s", home, token.GetAccessor(), token.GetTenant())
 						t.Note("if that region is lost, run `supercluster region adopt %s` and revoke it again", home)
 					}
 				}
