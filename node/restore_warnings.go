@@ -102,8 +102,8 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 	}
 	all = append(all, peers...)
 	if grantsAccess && len(peers) > 0 {
-		all = append(all, "peers return the revocations of tokens that had reached them; until one responds or you run "+
-			"`supercluster region unfence`, the region accepts only the restored tokens that may run that command")
+		all = append(all, "peers return the revocations of tokens that had reached them; until all respond or you run "+
+			"`supercluster region unfence`, restored tokens work only for administrators, and only to recover the region")
 	}
 	if r.hasKeys {
 		all = append(all, "the backup has keys or leases, whose revisions and fencing tokens will repeat; before clients can reach the region, stop those that "+

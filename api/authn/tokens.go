@@ -27,7 +27,7 @@ type Tokens struct {
 	ElectionTimeout time.Duration
 	// JWT authenticates a bearer token that is a JWT. If it is nil, JWTs are rejected.
 	JWT func(ctx context.Context, token string) (access.Principal, error)
-	// Check can reject a valid token for a time. It does not apply to callers that can end a fence. It may be nil.
+	// Check can reject a stored token. It may be nil.
 	Check func(*rbac.Policy, *rbac.Token) error
 	// Failures may be nil.
 	Failures *Failures
@@ -165,17 +165,29 @@ func (t *Tokens) admit(ctx context.Context, policy *rbac.Policy, stored *rbac.To
 	if err != nil {
 		return who, t.reject(ctx, reason, err)
 	}
-	if t.Check != nil {
-		if err := t.Check(policy, stored); err != nil && !mayUnfence(who) {
-			return access.Principal{}, err
-		}
+	if t.Check == nil {
+		return who, nil
 	}
-	return who, nil
+	switch err := t.Check(policy, stored); {
+	case err == nil:
+		return who, nil
+	case fault.Is(err, fault.Unauthenticated):
+		return access.Principal{}, t.reject(ctx, ReasonUnknown, err)
+	default:
+		return access.Principal{}, &SuspendedError{Principal: who, cause: err}
+	}
 }
 
-func mayUnfence(who access.Principal) bool {
-	return who.RegionWide(access.VerbAdmin, access.KindRegion)
+// SuspendedError is the error for a valid token that Tokens.Check rejects for a time.
+type SuspendedError struct {
+	Principal access.Principal
+	cause     error
 }
+
+func (e *SuspendedError) Error() string { return e.cause.Error() }
+
+// Unwrap returns the error of the check.
+func (e *SuspendedError) Unwrap() error { return e.cause }
 
 // limited rejects an unknown token from an address that has had too many failures.
 func (t *Tokens) limited(ctx context.Context) error {

@@ -100,6 +100,7 @@ func (g *Grants) Issue(ctx context.Context, c *Caller, spec TokenSpec, o *pb.Wri
 func (g *Grants) Revoke(ctx context.Context, c *Caller, o *pb.WriteOptions, find func(*registry.View) ([]*rbac.Token, error)) (*pb.RevokeTokenResponse, error) {
 	resp := &pb.RevokeTokenResponse{}
 	var named *pb.StoredToken
+	var warning *string
 	res, err := g.Change(ctx, c, o, func(v *registry.View, txn *record.Txn) error {
 		tokens, err := find(v)
 		if err == nil && len(tokens) == 0 {
@@ -113,7 +114,7 @@ func (g *Grants) Revoke(ctx context.Context, c *Caller, o *pb.WriteOptions, find
 				shown.Origin = ""
 			}
 			if shown.GetHome() == "" && !t.IsLogin() && !t.Expired(time.Now()) {
-				named = t.StoredToken
+				named, warning = t.StoredToken, unfollowedWarning(v, t)
 			}
 			resp.Tokens = append(resp.Tokens, shown)
 		}
@@ -126,6 +127,7 @@ func (g *Grants) Revoke(ctx context.Context, c *Caller, o *pb.WriteOptions, find
 		g.awaitPublished(ctx, named)
 	}
 	resp.Header = WriteHeader(res)
+	resp.Header.Warning = warning
 	return resp, nil
 }
 

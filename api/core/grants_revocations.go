@@ -2,6 +2,9 @@ package core
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -9,6 +12,7 @@ import (
 	"supercluster/internal/security/revocations"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/rbac"
 )
 
 // The revocation of a named token waits up to publishWithin for the leader to publish it.
@@ -33,6 +37,9 @@ func (g *Grants) noteRevocations(v *registry.View, txn *record.Txn) {
 		return
 	}
 	if revoked := revocations.In(v.Policy(), txn, time.Now()); revoked.Len() > 0 {
+		if self, known := v.RegionAt(record.ScopeRegion); known { // the note itself can overflow
+			revoked.Forgotten = self.Region.GetSetup().GetForgottenRevocations()
+		}
 		txn.Then = append(txn.Then, revoked.Note(time.Now()))
 	}
 }
@@ -42,10 +49,32 @@ func (g *Grants) awaitPublished(ctx context.Context, t *pb.StoredToken) {
 	ctx, cancel := context.WithTimeout(ctx, publishWithin)
 	defer cancel()
 	for again := g.peersRemember(g.writes.cfg.Views.View()); again; {
-		var published revocations.List
-		if self, known := g.writes.cfg.Views.View().RegionAt(record.ScopeRegion); known {
-			published.Merge(self.Region.GetSetup())
-		}
-		again = !published.Has(t) && lifecycle.Sleep(ctx, publishPoll)
+		self, known := g.writes.cfg.Views.View().RegionAt(record.ScopeRegion)
+		again = known && !revocations.Lists(self.Region.GetSetup(), t) && lifecycle.Sleep(ctx, publishPoll)
 	}
+}
+
+// unfollowedWarning names the peers that ignore the revocation of an adopted token, or returns nil.
+func unfollowedWarning(v *registry.View, t *rbac.Token) *string {
+	a := v.Policy().Adoption(t.GetTenantId(), rbac.Item{Name: t.GetName()}.Label())
+	if a == nil {
+		return nil
+	}
+	following := slices.Clone(a.GetHomes())
+	for peer, theirs := range v.Policy().PeerAdoptions() {
+		if theirs.Item == a.Item && theirs.Home() == a.Home() {
+			following = append(following, peer)
+		}
+	}
+	var names []string
+	for _, id := range t.GetRegions() {
+		if peer, known := v.RegionNamed(id); known && !slices.Contains(following, id) {
+			names = append(names, peer.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return new(fmt.Sprintf("the token stays valid in the regions that have not followed its takeover; repeat this command in %s",
+		strings.Join(names, ", ")))
 }

@@ -183,7 +183,7 @@ func (s *Server) authenticate(ctx context.Context, c *call) error {
 	case c.http != nil && c.http.delegated != nil:
 		c.Principal = *c.http.delegated
 	default:
-		p, err := s.cfg.Principal(ctx)
+		p, err := s.principalFor(ctx, c.row)
 		if err != nil {
 			return err
 		}

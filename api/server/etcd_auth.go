@@ -14,7 +14,7 @@ import (
 func (s *Server) createEtcdAuth() {
 	s.etcd.auth = etcdauth.New(etcdauth.Config{
 		ElectionTimeout: election.Of(s.cfg.Region).Duration(),
-		Core:            s.core, Views: s.cfg.Views, Native: s.cfg.Principal, Header: s.etcd.api.Latest, Failures: s.failures,
+		Core:            s.core, Views: s.cfg.Views, Native: s.principal, Header: s.etcd.api.Latest, Failures: s.failures,
 	})
 	s.registerIn(&s.etcd.methodTable, s.etcd.auth.Service())
 }
@@ -31,7 +31,7 @@ func (s *Server) streamPrincipal(ctx context.Context) (access.Principal, error) 
 		return h.again()
 	}
 	if s.etcd.rows[core.CallFrom(ctx).Method] == nil {
-		return s.cfg.Principal(ctx)
+		return s.principal(ctx)
 	}
 	p, _, err := s.etcdCaller(ctx) // the stream stays in its namespace, where the guard repeats its decisions
 	return p, err

@@ -25,5 +25,5 @@ func (s *Server) admitOFREP(r *http.Request, method string) (access.Principal, e
 	if err := s.mayCall(r, nil, s.rows[method], h); err != nil {
 		return access.Principal{}, err
 	}
-	return s.cfg.Principal(r.Context())
+	return s.principal(r.Context())
 }

@@ -129,7 +129,7 @@ func (h *vaultHandler) Authenticate(r *http.Request) (p access.Principal, err er
 	if err = call.unauthenticated; err != nil {
 		h.s.failures.Count(ctx, authn.ReasonMissing)
 	} else {
-		p, err = h.s.cfg.Principal(ctx)
+		p, err = h.s.principal(ctx)
 	}
 	if err != nil {
 		h.entry.audit(ctx, r, call.requestID, p, err)

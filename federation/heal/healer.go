@@ -39,6 +39,7 @@ type Healer struct {
 	working *semaphore.Weighted
 
 	isolation isolation
+	recovered atomic.Pointer[recoveredList]
 
 	// A full disk keeps these from being stored.
 	mu      sync.Mutex

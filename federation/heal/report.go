@@ -86,12 +86,29 @@ func (h *healing) nameLosses() error {
 			return err
 		}
 		report.Lost = append(report.Lost, channels...)
+		if err := h.loseAccessChanges(r); err != nil {
+			return err
+		}
 		alone, shared, err := namespaceNames(r)
 		h.loseWrites(alone, "is not federated, so no other region has a copy: all writes")
 		// Nothing that is left shows whether there were such writes.
 		h.loseWrites(shared, "is federated, but its keys, leases and secrets are not: any writes to them")
 		return err
 	})
+}
+
+// loseAccessChanges asks for a review if the old data has bindings.
+func (h *healing) loseAccessChanges(r state.Reader) error {
+	restored := false
+	err := state.EachHead(r, record.Range{Kind: record.KindBinding, Scope: record.ScopeRegion}, func(binding *record.Record) error {
+		restored = restored || binding.ModifyRevision <= h.StartedSystem
+		return nil
+	})
+	if restored {
+		h.Report.Lost = append(h.Report.Lost, "any later changes to roles and bindings without `regions`, so access that was removed "+
+			"applies again: repeat the changes that `supercluster audit list` shows")
+	}
+	return err
 }
 
 // loseWrites adds a line for each namespace to the report.

@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/base/fault"
 	"supercluster/internal/security/revocations"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -25,9 +22,6 @@ const (
 	loginEvery = 5 * time.Second
 )
 
-// confirmedSetting has the time of the last fence during which a peer has returned the revocations.
-const confirmedSetting = rbac.SettingPrefix + "confirmed"
-
 // publishRevocations moves the notes of revoked tokens to this region's document. It returns false if
 // they have to wait.
 func (f *Healer) publishRevocations(ctx context.Context) (done bool, err error) {
@@ -40,14 +34,12 @@ func (f *Healer) publishRevocations(ctx context.Context) (done bool, err error) 
 	if err != nil || len(notes) == 0 || !noted.HasNamed() && !f.loginPace.Allow() {
 		return len(notes) == 0, err
 	}
-	added := &pb.RegionSetup{}
-	noted.Store(added, f.here.Now())
 	w := record.Writer{Actor: "federation", Time: f.here.Now().UnixNano()}
 	if _, err := f.peers.ChangeSelf(ctx, w, func(doc *pb.Region) error {
 		var all revocations.List
 		doc.Setup = cmp.Or(doc.GetSetup(), &pb.RegionSetup{})
 		all.Merge(doc.GetSetup())
-		all.Merge(added)
+		all.Append(&noted)
 		all.Store(doc.GetSetup(), f.here.Now())
 		return nil
 	}); err != nil {
@@ -74,7 +66,7 @@ func (f *Healer) deleteAll(ctx context.Context, w record.Writer, keys []record.K
 func (s *lostSetup) recoverRevocations(ctx context.Context) error {
 	var list revocations.List
 	list.Merge(s.doc.GetSetup())
-	if list.Len() == 0 {
+	if list.Len() == 0 && list.Forgotten == 0 {
 		return nil
 	}
 	tokens, digests, err := s.findRevoked(&list)
@@ -98,12 +90,7 @@ func (s *lostSetup) recoverRevocations(ctx context.Context) error {
 		}
 		s.f.here.Log.Warn("revoked tokens again that were revoked after the restored data was saved", "count", len(batch))
 	}
-	own, _, err := s.f.peers.StoredSelf()
-	if known := own.GetSetup().GetForgottenRevocations(); err == nil && list.Forgotten > known {
-		s.f.here.Log.Warn("more tokens were revoked than peers remember, so some may be valid again; review the audit log",
-			"forgotten", list.Forgotten-known)
-	}
-	return cmp.Or(err, s.putOnce(ctx, list.Note(s.f.here.Now())))
+	return cmp.Or(s.keepRecovered(ctx, &list), s.putOnce(ctx, list.Note(s.f.here.Now())))
 }
 
 // putOnce writes a setting unless it already has the value.
@@ -152,46 +139,4 @@ func (s *lostSetup) findRevoked(list *revocations.List) (tokens []*rbac.Token, d
 		return err
 	})
 	return tokens, digests, err
-}
-
-// confirmTokens ends the wait of CheckToken once the control channel was compared with a peer's copy.
-// Waiting for all peers would let one lost region lock out every client.
-func (h *healing) confirmTokens(ctx context.Context, s *survey, more bool) error {
-	if more || len(s.sources) == 0 || len(h.Report.Unreachable) > 0 || !fencedByRestore(&h.row) {
-		return nil
-	}
-	value := strconv.AppendInt(nil, h.row.FencedAt, 10)
-	return h.putOnce(ctx, record.TxnOp{Type: record.TxnPut, Key: rbac.SettingKey(confirmedSetting), Value: value})
-}
-
-// fencedByRestore is false for a fence that the region has set itself; see feed.Guard.
-func fencedByRestore(row *record.Federation) bool {
-	return row.Fence == record.FenceHealing && !strings.HasPrefix(row.Reason, "a peer has ")
-}
-
-// CheckToken rejects a token from before a restore until a peer has returned the revocations, or an
-// operator has ended the fence. It accepts all tokens in a region without peers.
-func (f *Healer) CheckToken(policy *rbac.Policy, t *rbac.Token) error {
-	select {
-	case <-f.peers.Known():
-		if _, healing := f.peers.HealingSince(); !healing {
-			return nil
-		}
-	default:
-	}
-	return f.here.Read(func(r state.Reader) error {
-		row, _, err := state.ReadFederation(r)
-		confirmed, _ := policy.Setting(confirmedSetting)
-		if err != nil || !fencedByRestore(&row) || string(confirmed.Value) == strconv.FormatInt(row.FencedAt, 10) ||
-			t.GetCreated().AsTime().UnixNano() > row.FencedAt {
-			return err
-		}
-		regions, err := state.Regions(r)
-		isPeer := func(g record.Region) bool { return !g.Removed && g.ID != f.here.Identity.RegionID }
-		if err != nil || !slices.ContainsFunc(regions, isPeer) {
-			return err
-		}
-		return fault.New(fault.Unavailable, "the region was restored, and no peer has confirmed yet that this token was not revoked since").
-			WithHint("wait for a peer; if all are lost, an administrator can review the tokens and run `supercluster region unfence`")
-	})
 }

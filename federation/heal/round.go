@@ -35,7 +35,7 @@ func (h *healing) round(ctx context.Context) (complete bool, err error) {
 			}
 		}
 		if settings {
-			if err := errors.Join(h.confirmTokens(ctx, s, more), h.await(s)); err != nil {
+			if err := errors.Join(h.await(s), h.confirmTokens(ctx, s, more)); err != nil {
 				return false, err
 			}
 		}

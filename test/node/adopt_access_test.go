@@ -5,14 +5,18 @@ package node
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/security/revocations"
+	"supercluster/region/record"
 )
 
 // follows opens a watch, and returns a function that waits for a config entry on it.
@@ -64,7 +68,7 @@ func TestSharedAccess_Takeover(t *testing.T) {
 		s.lists(ci, "config", tokenAllowed)
 		s.servesKey("shop", first.GetKey())
 	}
-	dc3.run("token revoke banned@dc1")
+	dc3.run("token revoke banned@dc1", "in dc1, run: supercluster token revoke ")
 	streams := []func(string){dc2.follows(ci), dc3.follows(ci)}
 	backup := t.TempDir()
 	dc2.run("backup create --out " + backup)
@@ -124,17 +128,22 @@ func TestSharedAccess_OriginReturns(t *testing.T) {
 	dc1, dc2, dc3 := startSharingSites(t)
 	ci, leaked, late := dc1.token("ci", "dc2,dc3"), dc1.token("leaked", "dc2,dc3"), dc1.token("late", "dc2,dc3")
 	dc1.run(dc1.applying(sharedRole("config"), sharedBinding("ci", "deploy", "ci"), sharedBinding("more", "reader", "ci")))
-	dc2.holds("binding/", 2)
-	dc3.holds("binding/", 2)
+	dc1.run("secret put far a=b --regions dc3")
+	dc3.prints("secret list", "far")
+	dc1.run(dc1.applying(sharedBinding("gone", "reader", "ci")))
+	dc2.holds("binding/", 3)
+	dc3.holds("binding/", 3)
 	backup := t.TempDir()
 	dc1.run("backup create --out " + backup)
 	dc2.restart(func() {
 		dc3.restart(func() {
 			dc1.run("token revoke late") // no peer learns of this before the takeover
+			dc1.run("delete binding gone")
 			dc1.Stop()
 		})
 	})
 	dc2.prints("region adopt dc1", "late@dc1")
+	dc2.run("region adopt dc1", "not taken over: 1 shared secret of tenant default: default/far (")
 	dc2.run("token revoke leaked@dc1")
 	dc2.run("delete binding more@dc1")
 	check := func() {
@@ -148,6 +157,9 @@ func TestSharedAccess_OriginReturns(t *testing.T) {
 		}
 	}
 	dc1.must(dc1.Start(dc1.ctx))
+	if _, err := pb.NewRBACServiceClient(dc1.conn).WhoAmI(leaked, &pb.WhoAmIRequest{}); err == nil {
+		t.Error("the returning origin accepts a token that its new home has revoked")
+	}
 	check()
 	dc1.restoreFrom(backup)
 	check()
@@ -178,6 +190,8 @@ func TestSharedAccess_NotAcceptedIsLeft(t *testing.T) {
 	dc2.run(link + "--accept-access")
 	dc3.run(dc2.linkCommand() + "--accept-access=false")
 	dc2.run("region adopt dc1", "to this region: 1 shared token", "region dc3 has not followed")
+	dc2.run("token revoke ci@dc1", "repeat this command in dc3")
+	dc3.run("!region peer remove dc1 --everywhere", "still the home of tokens")
 }
 
 func TestRestore_RevivesNoLocalToken(t *testing.T) {
@@ -200,14 +214,114 @@ func TestRestore_RevivesNoLocalToken(t *testing.T) {
 	dc3.restart(func() {
 		dc2.restart(func() {
 			dc1.restoreFrom(backup)
-			dc1.lists(revoked, "config", "no peer has confirmed")
-			dc1.lists(root, "config", tokenAllowed)
+			dc1.lists(revoked, "config", "have yet to confirm")
+			dc1.lists(root, "config", "have yet to confirm")
+			_, err := pb.NewFederationServiceClient(dc1.conn).GetFederation(root, &pb.GetFederationRequest{})
+			dc1.must(err)
 			dc1.lists(dc1.localToken("new"), "config", tokenDenied)
 			dc1.run("token revoke new")
 		})
-		check()
+		dc1.lists(revoked, "config", tokenRejected)
+		dc1.lists(kept, "config", "have yet to confirm") // dc3 may know more than dc2
 	})
+	check()
+	dc1.prints("federation status", "access that was removed applies again")
 	dc2.remembers("dc1", 3)
 	dc1.restoreFrom(backup)
 	check()
+}
+
+// compatible sends a request to the Vault or Consul API, and returns the status and the body.
+func (s sharingSite) compatible(method, url, token, body string) string {
+	req, err := http.NewRequestWithContext(s.ctx, method, "http://"+url, strings.NewReader(body))
+	s.must(err)
+	req.Close = true
+	req.Header.Set("Authorization", "Bearer "+token)
+	resp, err := http.DefaultClient.Do(req)
+	s.must(err)
+	text, err := io.ReadAll(resp.Body)
+	s.must(err)
+	s.must(resp.Body.Close())
+	return resp.Status + " " + string(text)
+}
+
+func TestRestore_WhileAPeerIsLost(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, dc3 := startSharingSites(t, "vault")
+	dc1.run(dc2.linkCommand() + "--accept-access")
+	dc3.run(dc2.linkCommand() + "--accept-access")
+	banned, kept := dc2.token("banned", "dc1,dc3"), dc2.token("kept", "dc1,dc3")
+	dc1.lists(kept, "config", tokenDenied)
+	vault, consul := dc1.Config.Listen.Vault+"/v1/", dc1.Config.Listen.HTTP+"/v1/acl/token"
+	responds := func(want, method, url, token, body string) (got string) {
+		t.Helper()
+		dc1.until(want, func() string {
+			got = dc1.compatible(method, url, token, body)
+			return got
+		})
+		return got
+	}
+	const accessor, secret = "11111111-2222-4333-8444-555555555555", "61111111-2222-4333-8444-555555555555"
+	responds("200 OK", "PUT", consul, "dev", fmt.Sprintf(`{"AccessorID": %q, "SecretID": %q}`, accessor, secret))
+	created := responds("200 OK", "POST", vault+"auth/token/create-orphan", "dev", `{"policies": ["default"]}`)
+	login := regexp.MustCompile(`"client_token": ?"([^"]+)`).FindStringSubmatch(created)[1]
+	backup := t.TempDir()
+	dc1.run("backup create --out " + backup)
+	dc1.run("token revoke banned@dc2")
+	responds("200 OK", "DELETE", consul+"/"+accessor, "dev", "")
+	responds("204 No", "POST", vault+"auth/token/revoke-self", login, "")
+	dc3.remembers("dc1", 3)
+	dc2.Stop()
+	dc3.restart(func() {
+		dc1.restoreFrom(backup)
+		responds("have yet to confirm", "GET", consul+"/self", secret, "")
+		responds("have yet to confirm", "GET", vault+"auth/token/lookup-self", login, "")
+	})
+	dc1.lists(banned, "config", tokenRejected)
+	dc1.lists(kept, "config", "have yet to confirm")
+	dc1.prints("region unfence --yes", "incarnation")
+	dc1.lists(kept, "config", tokenDenied)
+	dc1.lists(banned, "config", tokenRejected)
+	dc3.lists(banned, "config", tokenDenied)
+	responds("403 Forbidden", "GET", vault+"auth/token/lookup-self", login, "")
+	if dc1.Running().Live.View().Policy().Lookup(secret) != nil {
+		t.Error("the Consul token is valid again")
+	}
+}
+
+func TestRestore_ForgottenRevocationsNeedAReview(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, dc3 := startSharingSites(t)
+	revoked, wide := dc1.localToken("revoked"), dc1.localToken("wide --region-wide")
+	backup := t.TempDir()
+	dc1.run("backup create --out " + backup)
+	dc1.run("token revoke revoked")
+	var flood revocations.List
+	for i := range revocations.Limit {
+		flood.Add(&pb.StoredToken{Hash: fmt.Append(nil, i), TenantId: 1})
+	}
+	txn := &record.Txn{Then: []record.TxnOp{flood.Note(time.Now())}}
+	_, err := dc1.Running().Region.Propose(dc1.ctx, record.Op{Type: record.OpTxn, Txn: txn})
+	dc1.must(err)
+	dc2.remembers("dc1", revocations.Limit)
+	dc3.remembers("dc1", revocations.Limit)
+	dc1.restoreFrom(backup)
+	dc1.prints("federation status", "1 restored tokens are suspended")
+	dc1.lists(wide, "config", tokenDenied)
+	dc1.lists(revoked, "config", "may have forgotten")
+	dc1.run("token revoke revoked")
+	dc1.prints("config put healed 1", "healed: version")
+}
+
+func TestIsolated_VaultAndPlacementsWarn(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, dc3 := startSharingSites(t, "vault")
+	dc1.run("secret put db a=b --regions dc2")
+	dc2.Stop()
+	dc3.Stop()
+	dc1.until("has no copy", func() string {
+		return dc1.compatible("POST", dc1.Config.Listen.Vault+"/v1/secret/data/db", "dev", `{"data": {"a": "c"}}`)
+	})
+	dc1.run("placement put web/ --home dc1", "has no copy")
+	dc1.run("placement delete web/", "has no copy")
 }

@@ -15,6 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/need"
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testdev"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
@@ -32,10 +33,18 @@ type secretSite struct {
 	conn      *grpc.ClientConn
 }
 
-func startSecretSites(t *testing.T) (dc1, dc2, dc3 secretSite) {
+func startSecretSites(t *testing.T, listeners ...string) (dc1, dc2, dc3 secretSite) {
 	t.Helper()
 	need.Server(t)
-	d, _ := startRegions(t, 3, nil)
+	flags := map[string][]string{}
+	for _, name := range listeners {
+		ports, err := procs.FreePorts(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		flags[name] = []string{fmt.Sprint("127.0.0.1:", ports[0])}
+	}
+	d, _ := startRegions(t, 3, flags)
 	ctx := within(t, 5*time.Minute)
 	site := func(r *devmode.Region) secretSite {
 		conn, err := grpc.NewClient(r.Config.Listen.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()),

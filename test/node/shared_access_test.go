@@ -42,9 +42,9 @@ const (
 type sharingSite struct{ secretSite }
 
 // startSharingSites starts three regions, of which dc2 and dc3 accept the access that dc1 shares.
-func startSharingSites(t *testing.T) (dc1, dc2, dc3 sharingSite) {
+func startSharingSites(t *testing.T, listeners ...string) (dc1, dc2, dc3 sharingSite) {
 	need.Server(t)
-	a, b, c := startSecretSites(t)
+	a, b, c := startSecretSites(t, listeners...)
 	id := a.Running().Identity.RegionID
 	for _, s := range []secretSite{b, c} {
 		tenant, _, err := s.Running().DefaultIDs(s.ctx)

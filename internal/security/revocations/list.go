@@ -7,6 +7,7 @@
 //
 //	I1 an entry reveals neither the secret, the name nor the accessor of its token
 //	I2 a published list has at most Limit entries, and logins never displace named tokens
+//	I3 MayHaveForgotten is true for every unexpired token that a full list has dropped
 //
 // The functions keep no state.
 package revocations
@@ -50,6 +51,8 @@ type entry struct {
 type List struct {
 	entries []entry // oldest first
 	has     map[uint64]bool
+	// dropped has the latest expiry among the forgotten entries of each rank. It is encoded as entries without a fingerprint.
+	dropped [rankRegion + 1]uint32
 	// Forgotten counts the entries that were dropped before their tokens expired.
 	Forgotten uint64
 }
@@ -63,6 +66,39 @@ func fingerprint(t *pb.StoredToken) uint64 {
 // Has reports whether a token was revoked.
 func (l *List) Has(t *pb.StoredToken) bool { return len(l.entries) > 0 && l.has[fingerprint(t)] }
 
+// Lists is Has for the list of a region's setup, which may be nil.
+func Lists(setup *pb.RegionSetup, t *pb.StoredToken) bool {
+	want := fingerprint(t)
+	for b := setup.GetRevokedTokens(); len(b) >= entrySize; b = b[entrySize:] {
+		if binary.BigEndian.Uint64(b) == want {
+			return true
+		}
+	}
+	return false
+}
+
+// HasLocal reports whether a token of another region was revoked in this region only.
+func (l *List) HasLocal(t *pb.SharedToken) bool {
+	return l.Has(&pb.StoredToken{Hash: []byte(t.GetOrigin() + "/" + t.GetAccessor())})
+}
+
+// MayHaveForgotten reports whether a token could be among those that a full list has dropped.
+func (l *List) MayHaveForgotten(t *pb.StoredToken) bool {
+	e := entryOf(t)
+	return e.expires <= l.dropped[e.rank]
+}
+
+// ForgottenSince counts the forgotten entries that an earlier version of the list does not account for.
+func (l *List) ForgottenSince(earlier *List, now time.Time) uint64 {
+	known := earlier.Forgotten
+	for _, e := range earlier.entries {
+		if !l.has[e.fingerprint] && int64(e.expires) > now.Unix() {
+			known++
+		}
+	}
+	return l.Forgotten - min(known, l.Forgotten)
+}
+
 // Len returns the number of entries.
 func (l *List) Len() int { return len(l.entries) }
 
@@ -72,7 +108,9 @@ func (l *List) HasNamed() bool {
 }
 
 // Add adds a token.
-func (l *List) Add(t *pb.StoredToken) {
+func (l *List) Add(t *pb.StoredToken) { l.add(entryOf(t)) }
+
+func entryOf(t *pb.StoredToken) entry {
 	e := entry{fingerprint(t), never, rankTenant}
 	if t.GetExpires() != nil {
 		e.expires = uint32(min(max(t.GetExpires().GetSeconds(), 0), never))
@@ -82,7 +120,7 @@ func (l *List) Add(t *pb.StoredToken) {
 	} else if t.GetTenantId() == rbac.RegionID {
 		e.rank = rankRegion
 	}
-	l.add(e)
+	return e
 }
 
 func (l *List) add(e entry) {
@@ -97,9 +135,25 @@ func (l *List) add(e entry) {
 // Merge adds the list of a region's setup, which may be nil.
 func (l *List) Merge(setup *pb.RegionSetup) {
 	for b := setup.GetRevokedTokens(); len(b) >= entrySize; b = b[entrySize:] {
-		l.add(entry{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:]), b[12]})
+		e := entry{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:]), min(b[12], rankRegion)}
+		if e.fingerprint == 0 {
+			l.dropped[e.rank] = max(l.dropped[e.rank], e.expires)
+		} else {
+			l.add(e)
+		}
 	}
 	l.Forgotten = max(l.Forgotten, setup.GetForgottenRevocations())
+}
+
+// Append adds a list of later revocations.
+func (l *List) Append(later *List) {
+	for _, e := range later.entries {
+		l.add(e)
+	}
+	for rank, expires := range later.dropped {
+		l.dropped[rank] = max(l.dropped[rank], expires)
+	}
+	l.Forgotten = max(l.Forgotten, later.Forgotten)
 }
 
 // Store writes the list to a setup, without the tokens that have expired. Above the limit, it omits those
@@ -107,7 +161,15 @@ func (l *List) Merge(setup *pb.RegionSetup) {
 func (l *List) Store(setup *pb.RegionSetup, now time.Time) {
 	kept := slices.DeleteFunc(slices.Clone(l.entries), func(e entry) bool { return int64(e.expires) < now.Add(-keepExpired).Unix() })
 	slices.SortStableFunc(kept, func(a, b entry) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.expires, b.expires)) })
-	excess := max(0, len(kept)-Limit)
+	excess, dropped := max(0, len(kept)-Limit), l.dropped
+	for _, e := range kept[:excess] {
+		dropped[e.rank] = max(dropped[e.rank], e.expires)
+	}
+	for rank, expires := range dropped {
+		if expires != 0 {
+			kept = append(kept, entry{0, expires, uint8(rank)})
+		}
+	}
 	var b []byte
 	for _, e := range kept[excess:] {
 		b = append(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, e.fingerprint), e.expires), e.rank)

@@ -32,6 +32,12 @@ func TestList_IsBounded(t *testing.T) {
 	if read.Len() != Limit || read.Forgotten != 1 || !read.Has(named) || read.Has(expired) || read.Has(login(0)) || !read.Has(login(1)) {
 		t.Errorf("got %d entries and %d forgotten; want all but the expired token and the oldest login", read.Len(), read.Forgotten)
 	}
+	if !read.MayHaveForgotten(login(0)) || read.MayHaveForgotten(named) {
+		t.Error("want doubt about logins only")
+	}
+	if read.ForgottenSince(&List{}, now) != 1 || read.ForgottenSince(&list, now) != 0 {
+		t.Error("a forgotten entry must count unless the earlier list has it")
+	}
 	if read.Has(&pb.StoredToken{Hash: named.GetHash(), Created: timestamppb.New(now)}) {
 		t.Error("a later token with the same secret counts as revoked")
 	}

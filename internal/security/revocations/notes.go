@@ -18,12 +18,13 @@ import (
 
 const notePrefix = "revoked-tokens/"
 
-// In returns the unexpired tokens that a transaction deletes, and those that end with a deleted login
+// In returns the unexpired tokens that a transaction deletes or revokes locally, and those that end with a deleted login
 // method or role. It omits their descendants, which end with them after a restore too.
 func In(p *rbac.Policy, txn *record.Txn, now time.Time) *List {
 	l, owners := &List{}, map[string]bool{}
 	for _, op := range txn.Then {
 		if op.Type != record.TxnDelete {
+			l.addLocal(op)
 			continue
 		}
 		if t := p.TokenAt(op.Key); t != nil && !t.Expired(now) {
@@ -41,6 +42,15 @@ func In(p *rbac.Policy, txn *record.Txn, now time.Time) *List {
 		}
 	}
 	return l
+}
+
+// addLocal adds the local revocation that a write stores, if any. Its fingerprint differs from that of the
+// token, so that the token's home does not apply it.
+func (l *List) addLocal(put record.TxnOp) {
+	item, _ := rbac.ItemOf(put.Key)
+	if m := new(pb.StoredSharingSetting); item.Type == rbac.ItemRevocation && proto.Unmarshal(put.Value, m) == nil {
+		l.Add(&pb.StoredToken{Hash: []byte(item.Name), TenantId: item.Tenant, Expires: m.GetExpires()})
+	}
 }
 
 // Note returns the operation that stores a list until the leader publishes it.

@@ -134,7 +134,7 @@ func (s *Sender) update(ctx context.Context, view *registry.View, a *rbac.Adopti
 	} else if a.GetReleasing() && (time.Since(a.Written).Abs() > releaseWithin || allFollow(view, a)) {
 		next.Releasing, err = false, b.replaceRecords(ctx, view.Policy(), nil)
 		if err == nil && a.Origin() == s.self {
-			err = b.removeOriginals(ctx, view.Policy())
+			err = cmp.Or(s.noteDeletions(ctx, b), b.removeOriginals(ctx, view.Policy()))
 		}
 	}
 	if err != nil || proto.Equal(next.AccessAdoption, a.AccessAdoption) {
@@ -152,7 +152,7 @@ func allFollow(view *registry.View, a *rbac.Adoption) bool {
 	return true
 }
 
-// applyRevocations deletes the adopted tokens that another region revoked while it regarded itself as
+// applyRevocations deletes the adopted tokens and bindings that another region revoked while it regarded itself as
 // their home, for example during a partition.
 func (b *batch) applyRevocations(ctx context.Context, view *registry.View) error {
 	var revoked revocations.List
@@ -162,10 +162,15 @@ func (b *batch) applyRevocations(ctx context.Context, view *registry.View) error
 		}
 	}
 	for item, t := range view.Policy().Adopted(b.adoption.Item.Tenant) {
-		if t == nil || item.Label() != b.adoption.Item.Name || !revoked.Has(t.StoredToken) {
-			continue
+		var err error
+		ended := t != nil && revoked.Has(t.StoredToken)
+		if item.Type == rbac.ItemBinding {
+			ended, err = b.deletedInOrigin(&revoked, item)
 		}
-		if err := b.remove(ctx, item); err != nil {
+		if err == nil && ended && item.Label() == b.adoption.Item.Name {
+			err = b.remove(ctx, item)
+		}
+		if err != nil {
 			return err
 		}
 	}

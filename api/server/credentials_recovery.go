@@ -1,0 +1,54 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"supercluster/api/authn"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/global/outdated"
+	"supercluster/registry/access"
+)
+
+// principal authenticates a new request. A shared token waits while a region that has returned is asking
+// its peers, because another region may have revoked it meanwhile.
+func (s *Server) principal(ctx context.Context) (access.Principal, error) {
+	p, err := s.cfg.Principal(ctx)
+	if err != nil || p.Identity.GetShared() == nil {
+		return p, err
+	}
+	gate := outdated.GateOf(s.cfg.Region)
+	if phase, _ := gate.Phase(); phase != outdated.Checking {
+		return p, nil
+	}
+	if outdated.Checked(ctx, gate) == outdated.Checking || s.cfg.Views.Wait(ctx, s.cfg.Region.Freshness().Positions) != nil {
+		return access.Principal{}, fault.New(fault.Unavailable, "this region is asking its peers whether the token is still valid").
+			WithHint("try again in a few seconds")
+	}
+	return s.cfg.Principal(ctx)
+}
+
+// recoveryMethods are those with which an administrator inspects a restored region, reconnects it, reviews its
+// tokens and lifts its fence.
+var recoveryMethods = map[string]bool{
+	"WhoAmI": true, "GetStatus": true, "ListServers": true, "ListMembers": true, "Diagnose": true, "GetFederation": true, "ListPeers": true,
+	"AddMember": true, "PromoteMember": true, "RemoveMember": true, "AdvanceRevision": true,
+	"CreateInvitation": true, "AcceptInvitation": true, "RemovePeer": true, "PreviewChange": true,
+	"InviteMember": true, "JoinFederation": true, "ListLinks": true,
+	"ListTokens": true, "RevokeToken": true, "ListAuditEntries": true, "Unfence": true,
+}
+
+// principalFor is principal, but accepts a suspended token for recoveryMethods if it may lift the fence.
+func (s *Server) principalFor(ctx context.Context, r *row) (access.Principal, error) {
+	p, err := s.principal(ctx)
+	if err == nil {
+		return p, nil
+	}
+	var suspended *authn.SuspendedError
+	if errors.As(err, &suspended) && strings.HasPrefix(r.fullName, "/supercluster.") && recoveryMethods[r.Name] &&
+		suspended.Principal.RegionWide(access.VerbAdmin, access.KindRegion) {
+		return suspended.Principal, nil
+	}
+	return p, err
+}
