@@ -102,8 +102,10 @@ func (p Peer) Problem(home bool, successor string) *pb.FederationProblem {
 	if command == p.adoptCommand() {
 		command = showLinks // no placement needs a takeover, but secrets and shared access may
 	}
-	return problem("peer-down", command, fmt.Sprintf("the health of the instances in %s is frozen, so clients use them last: %s, "+
-		"and then run `supercluster region peer remove %[1]s --everywhere`", name, text))
+	if p.GetCannotCommit() || !p.GetFenced() { // a fenced region needs its peers to heal
+		text += fmt.Sprintf(", and then run `supercluster region peer remove %s --everywhere`", name)
+	}
+	return problem("peer-down", command, fmt.Sprintf("the health of the instances in %s is frozen, so clients use them last: %s", name, text))
 }
 
 // NoQuorum describes this region on a node that cannot commit.

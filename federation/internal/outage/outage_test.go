@@ -37,3 +37,12 @@ func TestProblem_Home(t *testing.T) {
 		}
 	}
 }
+
+func TestProblem_AdvisesNoRemovalOfAHealingPeer(t *testing.T) {
+	for _, fenced := range []bool{false, true} {
+		p := Peer{RegionReach: &pb.RegionReach{Region: "eu", Frozen: true, Fenced: fenced, Known: durationpb.New(time.Minute)}, Others: 1}
+		if got := p.Problem(false, ""); got.GetCode() != "peer-down" || strings.Contains(got.GetSummary(), "peer remove") == fenced {
+			t.Errorf("fenced %t: got %v", fenced, got)
+		}
+	}
+}
