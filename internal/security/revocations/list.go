@@ -157,10 +157,10 @@ func (l *List) Append(later *List) {
 }
 
 // Store writes the list to a setup, without the tokens that have expired. Above the limit, it omits those
-// of the lowest rank that expire first, or else were revoked first.
+// of the lowest rank that were revoked first, which a recent backup already lacks.
 func (l *List) Store(setup *pb.RegionSetup, now time.Time) {
 	kept := slices.DeleteFunc(slices.Clone(l.entries), func(e entry) bool { return int64(e.expires) < now.Add(-keepExpired).Unix() })
-	slices.SortStableFunc(kept, func(a, b entry) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.expires, b.expires)) })
+	slices.SortStableFunc(kept, func(a, b entry) int { return cmp.Compare(a.rank, b.rank) })
 	excess, dropped := max(0, len(kept)-Limit), l.dropped
 	for _, e := range kept[:excess] {
 		dropped[e.rank] = max(dropped[e.rank], e.expires)

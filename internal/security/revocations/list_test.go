@@ -43,6 +43,25 @@ func TestList_IsBounded(t *testing.T) {
 	}
 }
 
+func TestList_KeepsTheNewestRevocation(t *testing.T) {
+	var list, read List
+	for i := range Limit {
+		list.Add(&pb.StoredToken{Hash: fmt.Append(nil, i), Login: &pb.Identity{}})
+	}
+	backup := &pb.RegionSetup{}
+	list.Store(backup, now)
+	newest := &pb.StoredToken{Hash: []byte("newest"), Login: &pb.Identity{}, Expires: timestamppb.New(now.Add(time.Hour))}
+	list.Add(newest)
+	setup := &pb.RegionSetup{}
+	list.Store(setup, now)
+	read.Merge(setup)
+	var restored List
+	restored.Merge(backup)
+	if !read.Has(newest) || read.ForgottenSince(&restored, now) != 0 {
+		t.Error("revocations of tokens that never expire have displaced a later one")
+	}
+}
+
 func TestIn_GrantedTokens(t *testing.T) {
 	policy, method := rbac.Empty("dc1"), rbac.RealmName(1, 1, "vault")+"auth/approle"
 	put := func(accessor, owner string) *rbac.Token {
