@@ -25,7 +25,9 @@ type Access interface {
 	// Adopt adopts what it can from a lost region, and describes the result in progress.
 	Adopt(ctx context.Context, from [16]byte, principal string, dryRun bool, progress *pb.MoveProgress) error
 	// HandOver asks a peer to adopt the access of this region, and describes the result in progress.
-	HandOver(ctx context.Context, to [16]byte, dryRun bool, ask func(*pb.AccessHandover) (string, error), progress *pb.MoveProgress) error
+	HandOver(
+		ctx context.Context, to [16]byte, dryRun bool, ask func([16]byte, *pb.AccessHandover) (string, error), progress *pb.MoveProgress,
+	) error
 	// AnswerHandover returns why this region cannot take all access of a tenant, or "".
 	AnswerHandover(ctx context.Context, from [16]byte, tenant uint32, call *pb.AccessHandover) (string, error)
 }
@@ -94,7 +96,10 @@ func (a *Adopter) handOverAccess(ctx context.Context, o RegionOrder, plan bool, 
 		return nil
 	}
 	progress.Access, progress.AccessLeft = nil, nil
-	ask := func(call *pb.AccessHandover) (string, error) { return a.askToAdoptAccess(ctx, o, call) }
+	ask := func(peer [16]byte, call *pb.AccessHandover) (string, error) {
+		call.Principal = o.Principal
+		return a.askAboutAccess(ctx, peer, call)
+	}
 	if err := a.cfg.Access().HandOver(ctx, o.Region, plan, ask, progress); err != nil {
 		return err
 	}
@@ -111,15 +116,14 @@ func (a *Adopter) handOverAccess(ctx context.Context, o RegionOrder, plan bool, 
 	return nil
 }
 
-func (a *Adopter) askToAdoptAccess(ctx context.Context, o RegionOrder, call *pb.AccessHandover) (reason string, err error) {
-	to := "region " + a.cfg.Peers.Name(o.Region)
-	if asked, err := a.askedToRemove(o.Region); err != nil || asked && a.cfg.Rejects(o.Region) {
+func (a *Adopter) askAboutAccess(ctx context.Context, peer [16]byte, call *pb.AccessHandover) (reason string, err error) {
+	to := "region " + a.cfg.Peers.Name(peer)
+	if asked, err := a.askedToRemove(peer); err != nil || asked && a.cfg.Rejects(peer) {
 		return to + " has already removed this region", err
 	}
-	call.Principal = o.Principal
 	body, err := local.Encode(call)
 	if err == nil {
-		body, err = a.askWhileRetiring(ctx, o.Region, rpc.AccessHandover, body)
+		body, err = a.askWhileRetiring(ctx, peer, rpc.AccessHandover, body)
 	}
 	if fault.Is(err, fault.Unsupported) {
 		return to + " must be upgraded first", nil
@@ -136,12 +140,14 @@ func (a *Adopter) AnswerAccess(
 		return nil, fault.New(fault.Invalid, "a call about the handover of shared access is malformed")
 	}
 	tenant, err := linked(peer, [16]byte(call.GetTenant()))
-	switch {
+	switch follows := len(call.GetSuccessor()) > 0; {
+	case follows && (fault.Is(err, fault.Denied) || a.cfg.Access == nil): // the tokens do not work here now either
+		return nil, nil
 	case fault.Is(err, fault.Denied) || a.cfg.Access == nil:
 		return []byte("region " + a.self() + " has not linked the tenant"), nil
 	case err != nil:
 		return nil, err
-	case a.cfg.TenantOperator == nil || !a.cfg.TenantOperator(peer, call.GetPrincipal(), tenant):
+	case !follows && (a.cfg.TenantOperator == nil || !a.cfg.TenantOperator(peer, call.GetPrincipal(), tenant)):
 		return []byte("region " + a.self() + " does not accept you as an operator of the tenant"), nil
 	}
 	reason, err := a.cfg.Access().AnswerHandover(ctx, peer, tenant, call)

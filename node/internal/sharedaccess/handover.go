@@ -20,9 +20,9 @@ import (
 const arriveWithin = 2 * time.Second
 
 // HandOver asks a peer to adopt the shared access of this region, and describes the result in progress.
-// ask returns why the peer cannot take everything. HandOver fails as Busy until the regions have followed.
+// ask returns why a peer cannot take or follow everything. HandOver fails as Busy until the regions have followed.
 func (s *Sender) HandOver(
-	ctx context.Context, to [16]byte, dryRun bool, ask func(*pb.AccessHandover) (string, error), progress *pb.MoveProgress,
+	ctx context.Context, to [16]byte, dryRun bool, ask func([16]byte, *pb.AccessHandover) (string, error), progress *pb.MoveProgress,
 ) error {
 	successor := hex.EncodeToString(to[:])
 	if !dryRun {
@@ -39,16 +39,61 @@ func (s *Sender) HandOver(
 	for _, b := range h.bundles {
 		reason := "region " + h.region.Name + " must finish its upgrade first"
 		if s.cfg.Level() >= record.LevelSurvival {
-			if reason, err = ask(&pb.AccessHandover{Tenant: h.tenantUID(b.tenant), DryRun: dryRun, Digest: h.digest(b.tenant)}); err != nil {
+			call := &pb.AccessHandover{Tenant: h.tenantUID(b.tenant), DryRun: dryRun, Digest: h.digest(b.tenant)}
+			if reason, err = ask(to, call); err != nil {
 				return err
 			}
 		}
 		h.describe(progress, b, reason)
+		if reason == "" && dryRun {
+			if err := h.describeFollowers(progress, b, to, ask); err != nil {
+				return err
+			}
+		}
 		if reason == "" && !dryRun && len(b.records) > 0 {
 			waiting = fault.New(fault.Busy, "the new home is adopting the shared tokens, roles and bindings")
 		}
 	}
 	return cmp.Or(waiting, s.describeAdopted(ctx, s.self, successor, progress))
+}
+
+// describeFollowers lists the records of a bundle as left behind for each further region that has them, and would not follow
+// their new home. This must be known before the handover, after which this region withdraws them.
+func (h *holdings) describeFollowers(
+	progress *pb.MoveProgress, b *bundle, to [16]byte, ask func([16]byte, *pb.AccessHandover) (string, error),
+) error {
+	for peer := range h.view.Regions() {
+		named := slices.DeleteFunc(slices.Clone(b.records), func(r rbac.Replica) bool { return !slices.Contains(r.Regions, peer.Region.GetId()) })
+		if len(named) == 0 || peer.IsLocal() || peer.ID == to {
+			continue
+		}
+		reason, err := ask(peer.ID, &pb.AccessHandover{Tenant: h.tenantUID(b.tenant), DryRun: true, Successor: to[:]})
+		if err != nil {
+			return err
+		} else if reason != "" {
+			h.describe(progress, &bundle{bundleID: b.bundleID, records: named}, reason)
+		}
+	}
+	if p, successor := h.view.Policy(), hex.EncodeToString(to[:]); len(b.records) > 0 && p.Ceiling(b.tenant, successor) == nil {
+		tenant, _ := p.TenantName(b.tenant)
+		progress.Warnings = append(progress.Warnings, fmt.Sprintf("the shared tokens of tenant %s will stop working in this region, %s",
+			tenant, "which does not accept shared access from their new home; see `supercluster tenant link --accept-access`"))
+	}
+	return nil
+}
+
+// whyNotFollow returns why the shared access of a retiring region would end here if it moved to a successor, or "".
+func (s *Sender) whyNotFollow(tenant uint32, retiring, successor string) string {
+	view := s.cfg.Views.View()
+	p, here := view.Policy(), "region "+view.HomeOf(nil)
+	switch {
+	case p.Ceiling(tenant, retiring) == nil:
+	case s.cfg.Level() < record.LevelSurvival:
+		return here + " must finish its upgrade first"
+	case p.Ceiling(tenant, successor) == nil:
+		return here + " does not accept shared access from the new home; see `supercluster tenant link --accept-access`"
+	}
+	return ""
 }
 
 func (h *holdings) tenantUID(id uint32) (uid []byte) {
@@ -64,6 +109,9 @@ func (h *holdings) tenantUID(id uint32) (uid []byte) {
 // cannot take all of it, or "".
 func (s *Sender) AnswerHandover(ctx context.Context, from [16]byte, tenant uint32, call *pb.AccessHandover) (reason string, err error) {
 	retiring, h := hex.EncodeToString(from[:]), &holdings{}
+	if len(call.GetSuccessor()) > 0 {
+		return s.whyNotFollow(tenant, retiring, hex.EncodeToString(call.GetSuccessor())), nil
+	}
 	for began := time.Now(); ; {
 		if h, err = s.holdingsOf(ctx, retiring); err != nil {
 			return "", err

@@ -344,7 +344,9 @@ type AccessHandover struct {
 	Principal string `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
 	DryRun    bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// A hash of the records that the caller shares.
-	Digest        []byte `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	Digest []byte `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The ID of the new home, if that is another region. The peer then only says why it would not follow.
+	Successor     []byte `protobuf:"bytes,5,opt,name=successor,proto3" json:"successor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -403,6 +405,13 @@ func (x *AccessHandover) GetDryRun() bool {
 func (x *AccessHandover) GetDigest() []byte {
 	if x != nil {
 		return x.Digest
+	}
+	return nil
+}
+
+func (x *AccessHandover) GetSuccessor() []byte {
+	if x != nil {
+		return x.Successor
 	}
 	return nil
 }
@@ -621,12 +630,13 @@ const file_supercluster_v1_shared_access_proto_rawDesc = "" +
 	"\treleasing\x18\a \x01(\bR\treleasing\x1aX\n" +
 	"\rCeilingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.supercluster.v1.LinkAccessR\x05value:\x028\x01\"w\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.supercluster.v1.LinkAccessR\x05value:\x028\x01\"\x95\x01\n" +
 	"\x0eAccessHandover\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06digest\x18\x04 \x01(\fR\x06digest\":\n" +
+	"\x06digest\x18\x04 \x01(\fR\x06digest\x12\x1c\n" +
+	"\tsuccessor\x18\x05 \x01(\fR\tsuccessor\":\n" +
 	"\x17ListSharedAccessRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\"S\n" +
 	"\x18ListSharedAccessResponse\x127\n" +

@@ -70,8 +70,9 @@ region. Run the command in the region that retires. All of its peers must be rea
 are handed over to it, and their rotation waits for ` + "`secret resume`" + ` there.
 
 The command lists what would be lost, and then requires --force: services without a healthy instance elsewhere, routes
-that name the region, and records without a copy, such as keys, secrets and certificates. It deletes
-nothing here, but the other regions stop sending traffic to the instances of this region.`,
+that name the region, and records without a copy, such as keys, secrets and certificates. Shared tokens,
+roles and bindings move to the new home. Everything else stays here, but the other regions stop sending traffic to the
+instances of this region.`,
 		Example: "  supercluster region retire dc1 --to dc2 --dry-run\n  supercluster region retire dc1 --to dc2", Args: cli.Args(1, 1),
 	}
 	to := cmd.Flags().String("to", "", "the new home, by name or ID")
