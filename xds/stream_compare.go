@@ -107,9 +107,12 @@ func addSecurity(sum uint64, host *encoded) uint64 { return sum + host.marks.Sec
 
 // mayBeAhead reports whether another region may have sent a client writes that this one has not received from their home.
 func (st *stream) mayBeAhead(c *client) bool {
-	cfg, needs := &st.server.cfg, []registry.NamespaceKey{c.namespace}
+	cfg := &st.server.cfg
+	needs := []registry.NamespaceKey{c.namespace, registry.NamespaceOf(c.namespace.Tenant, registry.DefaultNamespace)}
 	if c.guest != nil {
 		needs = c.guest.needs
+	} else if g, ok := cfg.Views.View().Gateway(registry.GatewayKey{NamespaceKey: c.namespace, Name: c.gateway}); ok {
+		needs = append(needs, registry.ServedNamespaces(c.namespace, g.Message)...)
 	}
 	return cfg.Copies != nil && slices.ContainsFunc(needs, func(in registry.NamespaceKey) bool {
 		has, err := cfg.Copies.HasWrites(cfg.Views.View(), in, st.connected)

@@ -60,6 +60,16 @@ func (f *failoverRig) HasWrites(*registry.View, registry.NamespaceKey, time.Time
 	return f.takenOver.Load(), nil
 }
 
+// behindIn is a region that lacks the latest writes of one namespace.
+type behindIn struct {
+	guests.Copies
+	namespace registry.NamespaceKey
+}
+
+func (b behindIn) HasWrites(_ *registry.View, in registry.NamespaceKey, _ time.Time) (bool, error) {
+	return in != b.namespace, nil
+}
+
 func (f *failoverRig) ReachChanged() <-chan struct{} { return nil }
 
 func (f *failoverRig) Reach() *plan.Reach {
@@ -320,6 +330,19 @@ func TestFailover_GatewayOfSeveralTenantsSwitchesToItsHome(t *testing.T) {
 	want := []registry.NamespaceKey{registry.NamespaceOf("acme", ""), registry.NamespaceOf("acme", "shop"), registry.NamespaceOf("", "")}
 	if err != nil || !slices.Equal(needs, want) {
 		t.Errorf("got %v and %v, want %v", needs, err, want)
+	}
+}
+
+func TestFailover_ReturningGatewayMayBeAheadInWhatItServes(t *testing.T) {
+	r := newRegistry(t)
+	r.Tenants(t)
+	r.Resource(t, `gateway {name: "edge" proxies: "*" listeners {name: "web" port: 80}
+		serves {tenant: "acme" namespace: "shop" hosts: "a.test"}}`)
+	for namespace, want := range map[string]bool{"shop": true, "other": false} {
+		st := &stream{server: &Server{cfg: Config{Views: r, Copies: behindIn{namespace: registry.NamespaceOf("acme", namespace)}}}}
+		if got := st.mayBeAhead(&client{namespace: registry.NamespaceOf("", ""), gateway: "edge"}); got != want {
+			t.Errorf("behind in %s: got %t", namespace, got)
+		}
 	}
 }
 
