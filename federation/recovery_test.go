@@ -94,6 +94,24 @@ func TestGate_NoPeerResponds(t *testing.T) {
 	})
 }
 
+func TestGate_TakeoverAcceptsUndisputedData(t *testing.T) {
+	for _, disputed := range []bool{false, true} {
+		withRecovery(t, func(t *testing.T, _ *world, a, b, _ *site) {
+			b.comesBack(b.store.pin())
+			node := b.servers[0]
+			node.reachesPhase(outdated.Unconfirmed)
+			if disputed {
+				node.fed.Gate().Suspect(t.Context())
+			}
+			time.Sleep(20 * time.Second) // virtual
+			b.takesOver(a, true, "")
+			if got := node.fed.Gate().Unverified(); got != disputed {
+				t.Errorf("disputed is %t, but unverified is %t", disputed, got)
+			}
+		})
+	}
+}
+
 // The deny belongs to another region, so the end of the fence does not bring it back.
 func TestGate_WaitsForImports(t *testing.T) {
 	withRecovery(t, func(t *testing.T, w *world, a, b, _ *site) {

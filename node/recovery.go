@@ -32,6 +32,14 @@ func (r gatedRegion) Propose(ctx context.Context, op record.Op) (record.Result, 
 	return r.Region.Propose(ctx, op)
 }
 
+// AwaitCheck is called by the store of secrets.
+func (r gatedRegion) AwaitCheck(ctx context.Context) error {
+	if f := r.later.federation; f != nil {
+		return f.Gate().AwaitCheck(ctx)
+	}
+	return nil
+}
+
 // incomplete reports whether the region is known to lack records, or is about to find out.
 func (r gatedRegion) incomplete() bool {
 	phase, _ := r.Gate().Phase()

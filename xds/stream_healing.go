@@ -106,7 +106,7 @@ func (st *stream) beginHold(s *session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.hold == nil {
-		s.hold = &hold{startRevision: st.server.gate().StartRevision(), current: map[string]bool{}}
+		s.hold = &hold{startRevision: st.server.gate().StartedAt().Data, current: map[string]bool{}}
 		st.server.running.Go(func() { st.awaitRecovery(st.grpc.Context()) })
 	}
 }

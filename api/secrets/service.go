@@ -72,12 +72,13 @@ func (s *Service) update(ctx context.Context, verb access.Verb, req writeRequest
 		return nil, nil, err
 	}
 	w := s.Core.Writes.Of(ctx, core.CallFrom(ctx).Caller, req.GetOptions())
-	m, res, err := s.Store.Update(ctx, store.Change{Ref: ref, Write: w, Propose: s.Core.Writes.Propose, Edit: func(d *store.Draft) error {
+	change := store.Change{Ref: ref, Write: w, Propose: s.Core.Writes.Propose, AsHome: true, Edit: func(d *store.Draft) error {
 		if err := s.makeWritable(ctx, d, ref, req); err != nil {
 			return err
 		}
 		return edit(d, w)
-	}})
+	}}
+	m, res, err := s.Store.Update(ctx, change)
 	if err != nil {
 		return nil, nil, err
 	}

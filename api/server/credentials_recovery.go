@@ -11,16 +11,14 @@ import (
 	"supercluster/registry/access"
 )
 
-// principal authenticates a new request. A shared token waits while a region that has returned is asking
-// its peers, because another region may have revoked it meanwhile.
+// principal authenticates a new request. A token waits while a region that has returned is asking its peers, because
+// another region may have revoked it meanwhile, or this one may have started from data that lacks its revocation.
 func (s *Server) principal(ctx context.Context) (access.Principal, error) {
-	p, err := s.cfg.Principal(ctx)
-	if err != nil || p.Identity.GetShared() == nil {
-		return p, err
-	}
 	gate := outdated.GateOf(s.cfg.Region)
-	if phase, _ := gate.Phase(); phase != outdated.Checking {
-		return p, nil
+	phase, _ := gate.Phase()
+	p, err := s.cfg.Principal(ctx)
+	if err != nil || phase != outdated.Checking || p.Credential.Accessor == "" || p.Identity.GetShared() == nil && !gate.Unverified() {
+		return p, err
 	}
 	if outdated.Checked(ctx, gate) == outdated.Checking || s.cfg.Views.Wait(ctx, s.cfg.Region.Freshness().Positions) != nil {
 		return access.Principal{}, fault.New(fault.Unavailable, "this region is asking its peers whether the token is still valid").

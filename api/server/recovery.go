@@ -10,6 +10,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/outdated"
+	"supercluster/region/record"
 )
 
 // blankPoll is how often a read checks whether a region without data has turned out to be new.
@@ -51,10 +52,16 @@ func (h *consulHandler) guardRead(
 	if !services && e.Path != "/v1/kv/" {
 		return handle
 	}
+	ahead := func(at record.Positions) bool {
+		if e.LastIndex != nil {
+			return r.Index > max(1, e.LastIndex(r, at))
+		}
+		return r.Index > max(1, at.Data)
+	}
 	// Keys never heal, so restored ones are final, and their locks must keep working.
 	withheld := func(p outdated.Phase) bool {
-		return p == outdated.Empty || services && p == outdated.Healing && r.Index > gate.StartRevision() ||
-			services && p.Doubtful() && r.Index > max(1, h.s.cfg.Region.Freshness().Positions.Data)
+		return p == outdated.Empty || services && p == outdated.Healing && ahead(gate.StartedAt()) ||
+			services && p.Doubtful() && ahead(h.s.cfg.Region.Freshness().Positions)
 	}
 	return func(ctx context.Context) error {
 		for (services || r.Index > 1) && gate.Blank() {

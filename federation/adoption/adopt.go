@@ -52,6 +52,8 @@ type Config struct {
 	Secrets func() Secrets
 	// Access may be nil.
 	Access func() Access
+	// TookOver, which may be nil, is called when a takeover has finished.
+	TookOver func()
 }
 
 // Adopter carries out adoptions.

@@ -54,7 +54,11 @@ func (a *Adopter) TakeOver(ctx context.Context, o RegionOrder) (*pb.MoveProgress
 		if err := t.step(ctx); err != nil {
 			return err
 		}
-		return t.takeAccess(ctx)
+		err := t.takeAccess(ctx)
+		if err == nil && !o.DryRun && a.cfg.TookOver != nil {
+			a.cfg.TookOver()
+		}
+		return err
 	})
 }
 

@@ -94,9 +94,10 @@ func (f *Healer) recoveredIn(policy *rbac.Policy) *recoveredList {
 }
 
 // confirmTokens ends the wait of CheckToken once the control channel was compared with the copies of all peers.
-// The first peer to respond may have missed a revocation.
+// The first peer to respond may have missed a revocation. A region that has fenced itself waits only for the peers that
+// respond, because no operator is at hand to end the wait.
 func (h *healing) confirmTokens(ctx context.Context, s *survey, more bool) error {
-	if more || len(s.sources) == 0 || len(h.found.Awaited) > 0 || len(h.Report.Unreachable) > 0 || !fencedByRestore(&h.row) {
+	if more || len(s.sources) == 0 || fencedByRestore(&h.row) && len(h.found.Awaited)+len(h.Report.Unreachable) > 0 {
 		return nil
 	}
 	value := strconv.AppendInt(nil, h.row.FencedAt, 10)
@@ -132,7 +133,7 @@ func (f *Healer) CheckToken(policy *rbac.Policy, t *rbac.Token) error {
 			return fault.New(fault.Unavailable, "the region was restored, and its peers may have forgotten a revocation of this token").
 				WithHint("an administrator must review the tokens; see `supercluster federation status`")
 		}
-		if confirmed, _ := policy.Setting(confirmedSetting); !fencedByRestore(&row) || string(confirmed.Value) == fmt.Sprint(row.FencedAt) {
+		if confirmed, _ := policy.Setting(confirmedSetting); string(confirmed.Value) == fmt.Sprint(row.FencedAt) {
 			return nil
 		}
 		regions, err := state.Regions(r)

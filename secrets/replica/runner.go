@@ -85,6 +85,17 @@ func (r *Runner) Run(ctx context.Context) error {
 	return nil
 }
 
+// Reconciled reports whether this node leads, and has handled the commits up to a system revision.
+func (r *Runner) Reconciled(revision uint64) bool {
+	t := r.current.Load()
+	if t == nil {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.idle && t.at.System >= revision && len(t.dirty)+len(t.placed) == 0
+}
+
 // lead runs terms until ctx ends. A term fails if it cannot read the store or falls behind compaction.
 func (r *Runner) lead(ctx context.Context) {
 	defer r.current.Store(nil)

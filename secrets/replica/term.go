@@ -64,6 +64,8 @@ type term struct {
 	mu sync.Mutex
 	// at is the position of the last commit that has been read.
 	at record.Positions
+	// idle is set while no pass runs, after the first.
+	idle bool
 	// dirty has the secrets that have changed. The value is false if only the secret's own record has.
 	dirty map[secretID]bool
 	// placed has the names of the namespaces whose placements have changed. It omits their tenants, for which peers have other IDs.
@@ -188,6 +190,9 @@ func (t *term) work(ctx context.Context) error {
 		if err := t.pass(ctx); err != nil {
 			return err
 		}
+		t.mu.Lock()
+		t.idle = true
+		t.mu.Unlock()
 		if retry == nil && len(t.failed) > 0 {
 			retry = time.After(firstPause)
 		}
@@ -221,7 +226,7 @@ func (t *term) takeDirty(namespaceNamed func(tenant, namespace uint32) (registry
 			}
 		}
 	}
-	t.dirty = map[secretID]bool{}
+	t.dirty, t.idle = map[secretID]bool{}, false
 	clear(t.placed)
 	return dirty
 }

@@ -238,7 +238,7 @@ func (j *job) conclude(failure error) error {
 
 // update changes the secret, provided that it has not been removed or replaced since the job began.
 func (j *job) update(ctx context.Context, by record.Writer, edit func(*store.Draft, *pb.SecretRotationStatus) error) (revision uint64, err error) {
-	m, res, err := j.cfg.Store.Update(ctx, store.Change{Ref: j.ref, Write: writeBy(by), Edit: func(d *store.Draft) error {
+	m, res, err := j.cfg.Store.Update(ctx, store.Change{Ref: j.ref, Write: writeBy(by), AsHome: true, Edit: func(d *store.Draft) error {
 		if !d.Exists || !j.isSame(d.Secret) {
 			return errSuperseded
 		}

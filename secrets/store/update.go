@@ -39,6 +39,8 @@ type Change struct {
 	Edit func(d *Draft) error
 	// Propose, if set, proposes the operation and converts its result to an error.
 	Propose func(context.Context, record.Op) (record.Result, error)
+	// AsHome makes a change to a secret that other regions copy wait while this region may have missed a takeover of it.
+	AsHome bool
 }
 
 // Update applies a change atomically, and returns the metadata after it, which is nil if the secret
@@ -49,6 +51,9 @@ func (s *Store) Update(ctx context.Context, c Change) (*pb.Secret, record.Result
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, updateTimeout)
 		defer cancel()
+	}
+	if err := s.awaitPeers(ctx, &c); err != nil { // before the turn, which replication needs to follow a takeover
+		return nil, record.Result{}, err
 	}
 	release, ok := s.turns.take(ctx, c.Ref)
 	if !ok {
@@ -87,6 +92,17 @@ func (s *Store) Update(ctx context.Context, c Change) (*pb.Secret, record.Result
 			return nil, record.Result{}, contended(c.Ref)
 		}
 	}
+}
+
+func (s *Store) awaitPeers(ctx context.Context, c *Change) error {
+	gate, gated := s.region.(interface{ AwaitCheck(context.Context) error })
+	if !gated || !c.AsHome {
+		return nil
+	}
+	if m, exists := s.views.View().Secret(c.Ref.NamespaceKey, c.Ref.Name); !exists || len(m.Message.GetRegions()) == 0 {
+		return nil
+	}
+	return gate.AwaitCheck(ctx)
 }
 
 func contended(ref registry.Ref) error {

@@ -9,6 +9,8 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
 	"supercluster/api/rpc"
+	"supercluster/region/record"
+	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"
 )
@@ -54,9 +56,19 @@ func (c *Catalog) Endpoints() []endpoint.Endpoint {
 				}
 				return c.serve(ctx, req, &q)
 			},
+			LastIndex: func(req *endpoint.Request, at record.Positions) uint64 { return c.lastIndex(e, req, at) },
 		})
 	}
 	return endpoints
+}
+
+// lastIndex implements endpoint.Endpoint.LastIndex; see clockOf.
+func (c *Catalog) lastIndex(e *read, req *endpoint.Request, at record.Positions) uint64 {
+	at.Data += min(registry.DrainRevision(c.cfg.Views.View()), at.System)
+	if t := (topic{kind: e.kind, name: consulname.Service(req.Rest)}); t.showsServers() {
+		return sum(at)
+	}
+	return at.Data
 }
 
 func row(name string) rpc.Method {

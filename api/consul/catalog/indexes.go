@@ -32,9 +32,13 @@ type indexes struct {
 	start    func()
 	started  chan struct{}
 	stopped  chan struct{}
+	// upgraded reports whether all servers count drains in their indexes. If it is nil, they do.
+	upgraded func() bool
 
 	mu   sync.RWMutex
 	view *registry.View // nil until the first one is processed
+	// clock is clockOf(view).
+	clock record.Positions
 	// advanced is closed when view is replaced.
 	advanced chan struct{}
 	// changes is keyed by the hash of a topic. A collision only raises an index without need.
@@ -125,24 +129,25 @@ func (x *indexes) advance(v *registry.View, c registry.Changes) {
 		slices.Sort(changed)
 		changed = slices.Compact(changed)
 	}
+	clock := x.clockOf(v)
 
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.view = v
+	x.view, x.clock = v, clock
 	close(x.advanced)
 	x.advanced = make(chan struct{})
 	if reset {
-		x.floor = clockOf(v)
+		x.floor = clock
 		clear(x.changes)
 	}
 	if reset || members {
-		x.members = clockOf(v)
+		x.members = clock
 		for _, w := range x.watches {
 			w.wake()
 		}
 	}
 	for _, hash := range changed {
-		x.changes[hash] = clockOf(v)
+		x.changes[hash] = clock
 		if w := x.watches[hash]; w != nil {
 			w.wake()
 		}
@@ -170,10 +175,10 @@ func (x *indexes) state(t topic, w *watch) topicState {
 	if !ok {
 		at = x.floor
 	}
-	s := topicState{view: x.view, index: at.Data, latest: clockOf(x.view).Data, version: max(sum(at), sum(x.members))}
+	s := topicState{view: x.view, index: at.Data, latest: x.clock.Data, version: max(sum(at), sum(x.members))}
 	if t.showsServers() {
 		// Servers are in the system shard, and do not advance the data revision.
-		s.index, s.latest = s.version, sum(clockOf(x.view))
+		s.index, s.latest = s.version, sum(x.clock)
 	}
 	s.index = max(s.index, 1)
 	if w != nil {
@@ -218,10 +223,13 @@ func (w *watch) wake() {
 }
 
 // clockOf returns the positions from which indexes are made. A drain changes responses, but is in the system shard, so
-// its revision is added to that of the data.
-func clockOf(v *registry.View) record.Positions {
+// its revision is added to that of the data. That waits for the end of an upgrade, because a server of release 0.4.0 would
+// block on such an index through later changes.
+func (x *indexes) clockOf(v *registry.View) record.Positions {
 	at := v.At()
-	at.Data += registry.DrainRevision(v)
+	if drained := registry.DrainRevision(v); drained > 0 && (x.upgraded == nil || x.upgraded()) {
+		at.Data += drained
+	}
 	return at
 }
 

@@ -15,6 +15,7 @@ import (
 	"supercluster/api/consul/filter"
 	"supercluster/api/core"
 	"supercluster/api/rpc"
+	"supercluster/region/record"
 	"supercluster/registry"
 )
 
@@ -36,7 +37,9 @@ type Endpoint struct {
 	Forwarding Forwarding
 	// Verbatim marks an endpoint whose path ends in an ID. Repeated slashes and dots in it cause no redirect.
 	Verbatim bool
-	Handle   func(ctx context.Context, r *Request) (Response, error)
+	// LastIndex returns the highest index that a response can have had at some positions. If it is nil, that is the data revision.
+	LastIndex func(r *Request, at record.Positions) uint64
+	Handle    func(ctx context.Context, r *Request) (Response, error)
 }
 
 // Request is a request with its common parameters parsed.

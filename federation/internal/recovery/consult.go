@@ -84,6 +84,9 @@ func (g *Gate) consult(ctx context.Context, healed bool) (responded bool) {
 	if at, err := g.here.Positions(); err == nil {
 		g.await(ctx, followWithin, func() bool { return g.followed.Load() >= at.System })
 	}
+	if at, err := g.here.Positions(); err == nil { // secrets follow the placements
+		g.await(ctx, followWithin, func() bool { return g.cfg.SecretsFollowed(at.System) })
+	}
 	return true
 }
 

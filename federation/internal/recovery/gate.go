@@ -46,6 +46,8 @@ type Config struct {
 	History func() string
 	// CanCommit reports whether the node has recently reached a majority. It may be nil.
 	CanCommit func() bool
+	// SecretsFollowed reports whether the secrets have followed the takeovers that were known at a system revision.
+	SecretsFollowed func(revision uint64) bool
 }
 
 // Gate implements outdated.Gate for one node.
@@ -60,7 +62,7 @@ type Gate struct {
 	present    atomic.Int64 // when the node last ran with a leader, by the wall clock, which also counts a suspension
 	dialed     atomic.Int64 // when an unknown region first connected, or 0
 	recognized atomic.Int64 // the same for one that has shown that it was a peer
-	started    atomic.Uint64
+	started    atomic.Pointer[record.Positions]
 	followed   atomic.Uint64
 	unverified atomic.Bool // the opposite of confirmed
 
@@ -95,6 +97,8 @@ func New(cfg Config) *Gate {
 		wake: make(chan struct{}, 1), loaded: make(chan struct{}), editing: make(chan struct{}, 1),
 	}
 	g.phase.Store(&published{outdated.Checking, make(chan struct{})})
+	g.started.Store(&record.Positions{})
+	g.unverified.Store(true)
 	return g
 }
 
@@ -109,8 +113,8 @@ func (g *Gate) is(phase outdated.Phase) bool { return g.phase.Load().phase == ph
 // Unverified implements outdated.Gate.
 func (g *Gate) Unverified() bool { return g.unverified.Load() }
 
-// StartRevision implements outdated.Gate.
-func (g *Gate) StartRevision() uint64 { return g.started.Load() }
+// StartedAt implements outdated.Gate.
+func (g *Gate) StartedAt() record.Positions { return *g.started.Load() }
 
 // Followed reports that the region has followed all takeovers that it knew of at a system revision.
 func (g *Gate) Followed(revision uint64) { g.followed.Store(revision) }
@@ -151,7 +155,7 @@ func (g *Gate) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	g.started.Store(at.Data)
+	g.started.Store(&at)
 	return g.found(ctx)
 }
 
@@ -203,7 +207,8 @@ func (g *Gate) refresh() (pending bool) {
 	if g.absent() && led { // it may have been taken over meanwhile
 		g.confirmed, g.written = false, false
 	}
-	g.behind = g.behind || f.fenced
+	_, known := g.cfg.Peers.HealingSince() // tokens wait for the end of Checking, and must then find the fence
+	g.behind = g.behind || f.fenced && known
 	if peers, _ := g.cfg.Peers.List(); len(peers) == 0 && !f.fenced {
 		g.checked, g.confirmed, g.behind = g.doubts, true, false
 	}

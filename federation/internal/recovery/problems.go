@@ -51,3 +51,7 @@ func (g *Gate) Accept(ctx context.Context) (bool, error) {
 	}
 	return false, nil
 }
+
+// TookOver accepts the data of a region in which an operator has taken over another. A proxy that differs afterwards has
+// missed a later change. If a client has already shown other data, the decision is left to Accept.
+func (g *Gate) TookOver() { g.update(func() { g.confirmed = g.confirmed || !g.contradicted }) }

@@ -25,11 +25,8 @@ func (g *Gate) AwaitPeers(ctx context.Context, op record.Op) error {
 	if len(writes) == 0 {
 		return nil
 	}
-	if deadline, ok := ctx.Deadline(); ok { // leaves time to tell the client that nothing was changed
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*9/10)
-		defer cancel()
-	}
+	ctx, cancel := beforeDeadline(ctx)
+	defer cancel()
 	if !lifecycle.Await(ctx, g.loaded) {
 		return errConsulting()
 	}
@@ -45,6 +42,27 @@ func (g *Gate) AwaitPeers(ctx context.Context, op record.Op) error {
 }
 
 var placedKinds = record.PlacedKinds()
+
+// AwaitCheck is AwaitPeers for a write to a secret that other regions copy.
+func (g *Gate) AwaitCheck(ctx context.Context) error {
+	if !g.absent() && g.is(outdated.Current) {
+		return nil
+	}
+	ctx, cancel := beforeDeadline(ctx)
+	defer cancel()
+	if !lifecycle.Await(ctx, g.loaded) {
+		return errConsulting()
+	}
+	return g.awaitCheck(ctx)
+}
+
+// beforeDeadline leaves time to tell the client that nothing was changed.
+func beforeDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithTimeout(ctx, time.Until(deadline)*9/10)
+	}
+	return context.WithCancel(ctx)
+}
 
 func (g *Gate) awaitCheck(ctx context.Context) error {
 	for g.refresh() {

@@ -5,6 +5,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/region/record"
 )
 
 // Phase is what a node knows about the age of its region's data.
@@ -54,8 +55,8 @@ type Gate interface {
 	Unverified() bool
 	// Blank reports whether a New region has no data yet, and started so recently that its former peers may not have found it.
 	Blank() bool
-	// StartRevision returns the data revision at which this node started.
-	StartRevision() uint64
+	// StartedAt returns the positions at which this node started.
+	StartedAt() record.Positions
 }
 
 // GateOf returns the gate of a region. A region without one is always Current.
@@ -73,7 +74,7 @@ func (open) Enroll(context.Context, string) bool { return false }
 func (open) Suspect(context.Context)             {}
 func (open) Unverified() bool                    { return false }
 func (open) Blank() bool                         { return false }
-func (open) StartRevision() uint64               { return 0 }
+func (open) StartedAt() record.Positions         { return record.Positions{} }
 
 // Await waits while the phase meets a condition, or until ctx ends. It returns the last phase.
 func Await(ctx context.Context, g Gate, while func(Phase) bool) Phase {
