@@ -128,6 +128,7 @@ type Federation struct {
 	adopter    *adoption.Adopter
 	verifier   *heal.Verifier
 	gate       *recovery.Gate
+	removed    atomic.Bool // see Removed
 	contact    *contact
 	relays     *relays
 	gauges     metric.Registration

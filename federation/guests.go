@@ -4,10 +4,13 @@ import (
 	"context"
 	"encoding/hex"
 	"slices"
+	"sync"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
+	"supercluster/federation/peering"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/guests"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -47,6 +50,42 @@ func (f *Federation) HasWrites(v *registry.View, in registry.NamespaceKey, by ti
 		age, known := ageOf(home)
 		return !known || age >= time.Since(by)
 	}), err
+}
+
+// Missed returns for how long a peer may have worked without reaching this region. known is false if nothing has
+// arrived from it since the start. f can be nil.
+func (f *Federation) Missed(peer [16]byte) (d time.Duration, known bool) {
+	if f == nil {
+		return 0, true
+	}
+	_, known = f.Age(peer)
+	return f.reach.Outlived(peer), known
+}
+
+// Removed reports whether this region reaches no peer, and one of them has removed it. It requires WatchRemoval. f can be nil.
+func (f *Federation) Removed() bool { return f != nil && f.removed.Load() }
+
+// WatchRemoval asks the peers whether they have removed this region, while none of them responds. It returns when ctx ends.
+func (f *Federation) WatchRemoval(ctx context.Context) error {
+	for turn := 0; lifecycle.Sleep(ctx, time.Second); turn++ {
+		peers, _ := f.peers.List()
+		reached := slices.ContainsFunc(peers, func(p *peering.Peer) bool { return !f.Reach().Of(p.ID).Frozen() })
+		if len(peers) == 0 || reached && !f.gate.Unverified() {
+			f.removed.Store(false)
+			continue
+		}
+		var asking sync.WaitGroup
+		for i := 0; i < len(peers) && !f.removed.Load(); i++ {
+			asking.Go(func() {
+				if f.admission.WasRemovedBy(ctx, peers[i], turn) && !f.removed.Swap(true) {
+					f.here.Log.Warn("a peer has removed this region, so proxies that list other regions are sent there",
+						"region", f.peers.Name(peers[i].ID))
+				}
+			})
+		}
+		asking.Wait()
+	}
+	return nil
 }
 
 // PublishSelfContained updates self_contained_tenants in this region's document, unless the region is healing.

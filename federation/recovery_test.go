@@ -227,3 +227,29 @@ func TestGate_AbsenceEndsTheConfirmation(t *testing.T) {
 		a.servers[0].reachesPhase(outdated.Unconfirmed)
 	})
 }
+
+func TestRemoved_OnlyIfAPeerConfirmsIt(t *testing.T) {
+	withRecovery(t, func(t *testing.T, w *world, a, b, c *site) {
+		node := a.servers[0]
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		go func() { _ = node.fed.WatchRemoval(ctx) }()
+		c.startsEmpty()
+		w.isolate(c, false)
+		w.isolate(b, true)
+		time.Sleep(time.Minute) // virtual
+		if node.fed.Removed() {
+			t.Fatal("a silent peer and an empty one count as a removal")
+		}
+		if err := b.servers[0].fed.Admin().RemovePeer(ctx, a.name, record.Writer{}); err != nil {
+			t.Fatal(err)
+		}
+		w.isolate(b, false)
+		wait.For(t, time.Minute, "the removal", node.fed.Removed)
+		w.isolate(b, true)
+		time.Sleep(time.Minute) // virtual
+		if !node.fed.Removed() {
+			t.Error("the region forgets its removal while the peer is down")
+		}
+	})
+}

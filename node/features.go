@@ -76,6 +76,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		federating,
 		newDiskProbe(e, later),
 		newProxyDependencies(e, peers),
+		newRemovalWatch(peers),
 		sharedAccess,
 		secretReplication,
 		newSystemdStatus(e),

@@ -36,6 +36,14 @@ func newProxyDependencies(e env, peers *federation.Federation) feature {
 	})
 }
 
+// newRemovalWatch lets the xDS server pass its proxies on when the peers have removed this region.
+func newRemovalWatch(peers *federation.Federation) feature {
+	if peers == nil {
+		return feature{}
+	}
+	return task("removal watch", peers.WatchRemoval)
+}
+
 func hasPeers(v *registry.View) bool {
 	for r := range v.Regions() {
 		if !r.IsLocal() {
@@ -59,3 +67,9 @@ func (l *late) SameHomes(v *registry.View, in registry.NamespaceKey, peer [16]by
 func (l *late) HasWrites(v *registry.View, in registry.NamespaceKey, by time.Time) (bool, error) {
 	return l.federation.HasWrites(v, in, by)
 }
+
+// Missed implements guests.Copies.
+func (l *late) Missed(peer [16]byte) (time.Duration, bool) { return l.federation.Missed(peer) }
+
+// Removed implements guests.Copies.
+func (l *late) Removed() bool { return l.federation.Removed() }

@@ -48,10 +48,35 @@ func (st *stream) noteRevision(s *session, revision uint64) error {
 // requests before any is handled, so the result does not depend on how long they wait for their turn.
 func (st *stream) hasOtherPolicies(s *session) bool {
 	st.endTurn()
-	exact := st.phase == outdated.Unconfirmed && s.client.role == ir.RoleEdge && s.client.guest == nil
+	g := s.client.guest
+	exact := s.client.role == ir.RoleEdge && (g == nil && st.phase == outdated.Unconfirmed || g != nil && g.missedRoutes)
 	return s.lacksVersion(resources.Listener, st.heldVersions(resources.Listener), false) ||
 		s.lacksRoutes(st.heldVersions(resources.Route)) ||
 		!s.inside && s.lacksVersion(resources.VirtualHost, st.heldVersions(resources.VirtualHost), exact)
+}
+
+// hasOtherEndpoints reports whether serving a delta client would change its endpoints. Unlike routes, they cannot be
+// withheld, because a changed cluster waits for them.
+func (st *stream) hasOtherEndpoints(s *session) bool {
+	st.endTurn()
+	versions := st.heldVersions(resources.Endpoint)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cache.mu.RLock()
+	defer s.cache.mu.RUnlock()
+	for name, text := range versions {
+		if !s.servesEndpoints(name, text) {
+			return true
+		}
+	}
+	return false
+}
+
+// servesEndpoints reports whether a version of a cluster's endpoints is current. It requires both locks.
+func (s *session) servesEndpoints(name, text string) bool {
+	version, _ := resources.ParseMarks(text)
+	e := s.tenant.tables[resources.Endpoint].entries[name]
+	return e != nil && e.exists && e.served().in(s.client.zone).version == version
 }
 
 // lacksVersion reports whether a client has protection that the region lacks or, if exact is set, any other

@@ -70,7 +70,9 @@ func (c consumerClient) Disconnect(reason error) { c.end(reason) }
 
 func (c consumerClient) KeepsConsumers() bool {
 	phase, _ := c.server.gate().Phase()
-	return c.returned.Load() && phase.Doubtful() || c.session.Load().client.onlyRenews
+	client := c.session.Load().client
+	ahead := client.guest != nil && client.guest.missedRoutes && c.mayBeAhead(client)
+	return c.returned.Load() && (phase.Doubtful() || ahead) || client.onlyRenews
 }
 
 func (c consumerClient) Namespaces() namespaceSet {

@@ -38,7 +38,7 @@ const (
 )
 
 var (
-	errNotCurrent = fault.New(fault.Unavailable, "this server cannot commit writes, or its region is recovering").
+	errNotCurrent = fault.New(fault.Unavailable, "this server cannot commit writes, or its region is recovering or was removed").
 			WithHint("connect to another server or region")
 	errRenew  = fault.New(fault.Unavailable, "the workload certificate is due for renewal").WithHint("connect to the proxy's own region")
 	errReturn = fault.New(fault.Unavailable, "the proxy's own region may be available again").WithHint("connect to that region")
@@ -101,7 +101,9 @@ func (f *failoverStreams) guests() []*failoverStream {
 }
 
 // isCurrent reports whether this server has the newest state of its region, and keeps receiving changes.
-func (s *Server) isCurrent() bool { return !s.Recovering() && s.canCommit() }
+func (s *Server) isCurrent() bool {
+	return !s.Recovering() && s.canCommit() && (s.cfg.Copies == nil || !s.cfg.Copies.Removed())
+}
 
 func (s *Server) canCommit() bool { return s.cfg.CanCommit == nil || s.cfg.CanCommit() }
 

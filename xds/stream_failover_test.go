@@ -11,6 +11,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/structpb"
@@ -34,6 +35,8 @@ type failoverRig struct {
 	t                                          *testing.T
 	registry                                   *registryOf
 	stalled, unshared, frozen, lost, takenOver atomic.Bool
+	removed                                    atomic.Bool
+	missed                                     atomic.Int64
 }
 
 func newFailoverRig(t *testing.T, edit ...func(*Config)) *failoverRig {
@@ -59,6 +62,12 @@ func (f *failoverRig) SameHomes(*registry.View, registry.NamespaceKey, [16]byte)
 func (f *failoverRig) HasWrites(*registry.View, registry.NamespaceKey, time.Time) (bool, error) {
 	return f.takenOver.Load(), nil
 }
+
+func (f *failoverRig) Missed([16]byte) (time.Duration, bool) {
+	return time.Duration(f.missed.Load()), true
+}
+
+func (f *failoverRig) Removed() bool { return f.removed.Load() }
 
 // behindIn is a region that lacks the latest writes of one namespace.
 type behindIn struct {
@@ -379,6 +388,39 @@ func TestFailover_GuestKeepsPoliciesThatNeverLeftItsRegion(t *testing.T) {
 			f.receives(stream, lds)
 		})
 	}
+}
+
+func TestFailover_CutLinkRollsNoGuestBack(t *testing.T) {
+	f := newFailoverRig(t)
+	f.missed.Store(int64(missedRoutesAfter))
+	envoy := failoverHello("dc2")
+	envoy.Node.UserAgentName = "envoy"
+	envoy.Node.UserAgentVersionType = &corev3.Node_UserAgentBuildVersion{
+		UserAgentBuildVersion: &corev3.BuildVersion{Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: 40}},
+	}
+	stream := f.open(envoy, holding(lds, "l"), holding(eds, "web"), holding(resources.VirtualHost, "newer"))
+	current := f.receives(stream, cds, eds).GetResources()[0].GetVersion()
+	f.takenOver.Store(true)
+	f.receives(stream, lds)
+
+	f.missed.Store(int64(missedEndpointsAfter))
+	hello := failoverHello("dc2")
+	hello.InitialResourceVersions = map[string]string{"web": "1"}
+	f.ended(f.open(hello, holding(eds, "web")), "may have newer endpoints")
+	same := holding(eds, "web")
+	same.InitialResourceVersions["web"] = current
+	f.served(f.open(hello, same))
+	f.served(f.open(failoverHello("dc2"))) // a new proxy has nothing to lose
+}
+
+func TestFailover_RemovedRegionPassesItsProxiesOn(t *testing.T) {
+	f := newFailoverRig(t)
+	own, guest := f.served(f.open(failoverHello("dc1"))), f.served(f.open(failoverHello("dc2")))
+	f.removed.Store(true)
+	f.ended(own, "was removed")
+	f.ended(guest, "was removed")
+	f.ended(f.open(failoverHello("dc2")), "was removed")
+	f.served(f.open(testxds.Hello(func(map[string]*structpb.Value) {})))
 }
 
 func TestFailover_RegionWithoutMajorityRenewsCertificates(t *testing.T) {

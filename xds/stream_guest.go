@@ -17,6 +17,13 @@ import (
 	"supercluster/xds/resources"
 )
 
+// A region that has worked for this long without reaching this one may have sent its proxies other routes, or other endpoints.
+// A clean failure leaves a gap of up to a second between the two.
+const (
+	missedRoutesAfter    = 3 * time.Second
+	missedEndpointsAfter = 8 * time.Second
+)
+
 // guest describes a client that has failed over from another region. It does not change.
 type guest struct {
 	region string
@@ -25,6 +32,8 @@ type guest struct {
 	needs []registry.NamespaceKey
 	// certificate is the version of the workload certificate that it has, if any.
 	certificate string
+	// missedRoutes and missedEndpoints are set if it may have changes that never reached this region.
+	missedRoutes, missedEndpoints bool
 }
 
 // sharedNamespace is a namespace that is compared with that of a peer.
@@ -60,7 +69,8 @@ func (st *stream) admitGuest(c *client, region string) (err error) {
 	case c.role == ir.RoleMeshGateway || c.claim.transparent || c.role == ir.RoleGRPC && c.claim.service != "":
 		return guests.Refuse("mesh gateways, transparent sidecars and gRPC processes in the mesh stay in their region")
 	}
-	g := &guest{region: region, id: id}
+	missed, heard := s.cfg.Copies.Missed(id)
+	g := &guest{region: region, id: id, missedRoutes: !heard || missed >= missedRoutesAfter, missedEndpoints: missed >= missedEndpointsAfter}
 	p := guests.Proxy{Region: id, Namespace: c.namespace, Gateway: c.gateway, Builtin: c.dialect.Builtin, Calls: st.calledNamespaces(c)}
 	if g.needs, err = p.Needs(v); err != nil {
 		return err

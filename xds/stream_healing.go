@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/guests"
 	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/xds/naming"
@@ -85,6 +86,10 @@ func (st *stream) noteReturning(s *session) error {
 		if st.hasOtherPolicies(s) {
 			return st.contradict(s)
 		}
+	case s.client.guest != nil && s.client.guest.missedEndpoints && st.hasOtherEndpoints(s):
+		err := guests.Refuse("its link to region %q is cut, so the proxy may have newer endpoints", s.client.guest.region)
+		st.dismiss(err)
+		return err
 	case s.client.failsOver: // it may have the resources of another region
 		s.keepsPolicies.Store(st.mayBeAhead(s.client) && st.hasOtherPolicies(s))
 	}
@@ -144,8 +149,7 @@ func (s *session) compareEndpoints(versions map[string]string) {
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
 	for name, text := range versions {
-		version, _ := resources.ParseMarks(text)
-		if e := s.tenant.tables[resources.Endpoint].entries[name]; e != nil && e.exists && e.served().in(s.client.zone).version == version {
+		if s.servesEndpoints(name, text) {
 			s.hold.current[name] = true
 		}
 	}
@@ -211,7 +215,7 @@ func healingWarnings(s *session) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.keepsPolicies.Load() {
-		return []string{"the proxy keeps its routes, because it has access policies that have not reached this region: " +
+		return []string{"the proxy keeps its routes, because it may have changes that have not reached this region: " +
 			"`supercluster region adopt` replaces them with those of this region"}
 	}
 	if s.hold == nil {

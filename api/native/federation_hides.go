@@ -221,6 +221,7 @@ func (p *preview) removal(ctx context.Context, req *pb.RemovePeerRequest) ([16]b
 		}
 	}
 	p.endingAccess(ctx, region)
+	p.strandedGuests(ctx, region)
 	return region, p.shown(region, 0)
 }
 

@@ -2,7 +2,9 @@ package native
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"supercluster/api/core"
@@ -86,4 +88,33 @@ func (f federationService) removeHere(ctx context.Context, admin federation.Admi
 	f.settleRegion(ctx, idText(region), false)
 	out.State = removal.Removed
 	return out, nil
+}
+
+// strandedGuests warns about the proxies of a region that this one serves. They stay, but lose what the removal deletes.
+func (p *preview) strandedGuests(ctx context.Context, region [16]byte) {
+	const maxNamed = 5
+	peer, known := p.api.cfg.Views.View().RegionNamed(idText(region))
+	if !known {
+		return
+	}
+	caller, count := &core.CallFrom(ctx).Principal, 0
+	var names []string
+	for x := range p.api.proxies(listTimeout).From(ctx, "") {
+		if x.GetGuestFrom() != peer.Name {
+			continue
+		}
+		count++
+		if len(names) < maxNamed && caller.Allows(core.On(access.VerbList, access.KindProxy, x.GetTenant(), x.GetNamespace(), x.GetId())) {
+			names = append(names, x.GetId())
+		}
+	}
+	if count == 0 {
+		return
+	}
+	if hidden := count - len(names); hidden > 0 {
+		names = append(names, fmt.Sprintf("%d not shown", hidden))
+	}
+	p.Warnings = append(p.Warnings, fmt.Sprintf("proxies of region %s are connected here: %s; the removal ends their workload "+
+		"certificates, and their requests to services that must stay in %[1]s; restart them with another region first in --server",
+		peer.Name, strings.Join(names, ", ")))
 }

@@ -119,8 +119,8 @@ func (a *Admission) redeem(ctx context.Context, secret []byte) (inviter string, 
 	return inviter, nil
 }
 
-// Join serves a connection of a region that is not trusted yet: one call with an invitation, then the connection ends. The link logs the error,
-// which says why a region was refused.
+// Join serves a connection of a region that is not trusted yet: one call, usually with an invitation, then the connection ends.
+// The link logs the error, which says why a region was refused.
 func (a *Admission) Join(ctx context.Context, c *link.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, rpc.Timeout)
 	defer cancel()
@@ -133,10 +133,16 @@ func (a *Admission) Join(ctx context.Context, c *link.Conn) error {
 		return err
 	}
 	call, err := rpc.Decode(m)
-	if err != nil || call.Method != rpc.Join {
+	var body []byte
+	var refused error
+	switch {
+	case err == nil && call.Method == rpc.Join:
+		body, refused = a.welcome(ctx, c, call.Payload)
+	case err == nil && call.Method == rpc.Removed:
+		body, refused = a.answerRemoved(c.Peer().Region)
+	default:
 		return fault.New(fault.Denied, "a region that is not a peer can only request to join")
 	}
-	body, refused := a.welcome(ctx, c, call.Payload)
 	err = s.Send(ctx, call.Answer(body, refused))
 	if err == nil {
 		_, _ = s.Recv(ctx) // the other end closes, having read the answer

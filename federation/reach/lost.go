@@ -2,6 +2,7 @@ package reach
 
 import (
 	"slices"
+	"time"
 
 	"supercluster/federation/liveness"
 	"supercluster/registry/plan"
@@ -33,6 +34,10 @@ func (r *Monitor) isLost(s *liveness.RegionStatus) bool {
 	if s.Frozen && (unreachable || s.Condition.CannotCommit) {
 		return true
 	}
+	return r.isTakenOver(s)
+}
+
+func (r *Monitor) isTakenOver(s *liveness.RegionStatus) bool {
 	if r.cfg.TakenOverAt == nil {
 		return false
 	}
@@ -41,6 +46,29 @@ func (r *Monitor) isLost(s *liveness.RegionStatus) bool {
 		return r.Reach().Of(s.ID).Lost
 	}
 	return !at.IsZero() && (s.Feed < 0 || r.here.Now().Sub(at) < s.Feed)
+}
+
+// Outlived returns for how long a region has responded to probes after its link and its feed fell silent. It may have
+// written records in that time. The result is 0 after a takeover, which gives those up.
+func (r *Monitor) Outlived(id [16]byte) time.Duration {
+	r.mu.Lock()
+	picture := r.machine.Picture(r.stamp())
+	r.mu.Unlock()
+	at := slices.IndexFunc(picture.Regions, func(s liveness.RegionStatus) bool { return s.ID == id })
+	if at < 0 {
+		return 0
+	}
+	s := &picture.Regions[at]
+	silent := s.Known
+	for _, age := range []time.Duration{s.Heard, s.Feed} {
+		if age >= 0 {
+			silent = min(silent, age)
+		}
+	}
+	if s.Probed < 0 || silent <= s.Probed || r.isTakenOver(s) {
+		return 0
+	}
+	return silent - s.Probed
 }
 
 // withLost returns the judged regions, with those marked that are still lost. The caller holds the lock.

@@ -42,7 +42,8 @@ const (
 	Load      Method = 21 // report the demand for the services of the linked tenants
 	Drain     Method = 22 // report where the traffic of the shared tenants goes, and what a drain does to it
 
-	Remove Method = 32 // remove a third region, for an operator of the caller
+	Remove  Method = 32 // remove a third region, for an operator of the caller
+	Removed Method = 33 // report whether the answering region has removed the caller, which need not be a peer
 )
 
 // Message types on a stream of calls.

@@ -28,6 +28,7 @@ supercluster dev kill-region dc1
 SECONDS=0; connected $dc2 2
 [ $SECONDS -le 15 ] && echo "switched in time"
 supercluster proxy status --server $dc2
+supercluster region peer remove dc1 --dry-run --server $dc2
 proxy edge-3 --listen 127.0.0.1:9002 &
 supercluster region adopt dc1 --force --server $dc2
 supercluster route put new --host new --service web --server $dc2
@@ -35,7 +36,8 @@ for port in 10000 10001 9002; do serves new $port; done
 
 supercluster dev start-region dc1
 connected $dc1 3
+supercluster region retire dc1 --to dc2 --dry-run
 [ ! -e failed ] && echo "no request failed"`,
 		"switched in time", "edge-1 is a guest from region dc1", "edge-2 is a guest from region dc1", "region dc1 is unreachable",
-		"no request failed")
+		"proxies of region dc1 are connected here: edge-1, edge-2", "connected here: edge-1, edge-2, edge-3", "no request failed")
 }

@@ -59,7 +59,8 @@ func (p Peer) Explain() (text, command string) {
 		cause, remedy = "responds but publishes nothing, as after the loss of its majority", "run `supercluster doctor` there"
 		command = "supercluster doctor --server PEER"
 	case !p.lost(p.GetProbed()):
-		cause, remedy, command = "responds to probes, but its federation link is cut", "allow UDP traffic to its federation port", showLinks
+		cause = "responds to probes, but its federation link is cut, or too few of its servers have started"
+		remedy, command = "allow UDP traffic to its federation port, start its other servers,", showLinks
 	case p.Island && p.Others > 0:
 		cause, remedy, command = "does not respond, nor does any other", "check the network of this region first", showLinks
 	}

@@ -90,6 +90,9 @@ instances of this region.`,
 		}
 		o.call = func(ctx context.Context, c *cli.Client, dryRun bool, _ *pb.MoveProgress) (*pb.MoveProgress, error) {
 			r, err := pb.NewMoveServiceClient(c.Conn).RetireRegion(ctx, &pb.RetireRegionRequest{Region: args[0], To: *to, Force: *force, DryRun: dryRun})
+			if r.GetProgress().GetDone() {
+				warnOfProxies(ctx, c, r.GetProgress())
+			}
 			return r.GetProgress(), err
 		}
 		o.notes = func(t *cli.Table, p *pb.MoveProgress, done bool) {
@@ -151,4 +154,18 @@ func notePaused(t *cli.Table, p *pb.MoveProgress, home string) {
 		t.Note("the rotation of %s waits for `supercluster secret resume --all --tenant %s -n %s` in %s%s",
 			cli.CountText(n.GetCount(), "secret"), n.GetTenant(), n.GetNamespace(), home, namesText(n))
 	}
+}
+
+// warnOfProxies names the proxies of a retiring region. It omits them if the caller may not list proxies.
+func warnOfProxies(ctx context.Context, c *cli.Client, p *pb.MoveProgress) {
+	all, err := c.ListProxies(ctx)
+	if err != nil || len(all) == 0 {
+		return
+	}
+	named := &pb.RecordCount{Count: uint64(len(all))}
+	for _, proxy := range all[:min(len(all), 5)] {
+		named.Names = append(named.Names, proxy.GetId())
+	}
+	p.Warnings = append(p.Warnings, "proxies that list no other region in --server will receive no further changes; connected here"+
+		namesText(named))
 }
