@@ -176,6 +176,13 @@ func retired(left []string, peers int) *pb.FederationProblem {
 }
 
 func (c *contact) rejected(peer string, cause error) *pb.FederationProblem {
+	if link.RejectedByPeer(cause) && c.f.Removed() {
+		return &pb.FederationProblem{
+			Code: "peer-rejects", Region: peer, Command: "supercluster backup create --out DIRECTORY",
+			Summary: fmt.Sprintf("region %q rejects the certificate of this region, which was taken over and removed; its records and "+
+				"tokens are outdated, so back it up and shut it down, and let a new region without its data join instead", peer),
+		}
+	}
 	if link.RejectedByPeer(cause) {
 		return &pb.FederationProblem{
 			Code: "peer-rejects", Region: peer, Command: "supercluster region peer invite",

@@ -153,7 +153,7 @@ func New(cfg Config) (*Federation, error) {
 	if err := f.makeParts(); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the federation metrics")
 	}
-	f.gate = f.newGate()
+	f.gate, f.admission.TakenOverAt = f.newGate(), f.adopter.TakenOverAt
 	l := cfg.Link
 	f.gate.Observe(&l)
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}

@@ -62,7 +62,8 @@ func (f *Federation) Missed(peer [16]byte) (d time.Duration, known bool) {
 	return f.reach.Outlived(peer), known
 }
 
-// Removed reports whether this region reaches no peer, and one of them has removed it. It requires WatchRemoval. f can be nil.
+// Removed reports whether this region reaches no peer, and one of them has removed it after its takeover or retirement.
+// It requires WatchRemoval. f can be nil.
 func (f *Federation) Removed() bool { return f != nil && f.removed.Load() }
 
 // WatchRemoval asks the peers whether they have removed this region, while none of them responds. It returns when ctx ends.
@@ -77,7 +78,7 @@ func (f *Federation) WatchRemoval(ctx context.Context) error {
 		var asking sync.WaitGroup
 		for i := 0; i < len(peers) && !f.removed.Load(); i++ {
 			asking.Go(func() {
-				if f.admission.WasRemovedBy(ctx, peers[i], turn) && !f.removed.Swap(true) {
+				if f.admission.WasReplacedBy(ctx, peers[i], turn) && !f.removed.Swap(true) {
 					f.here.Log.Warn("a peer has removed this region, so proxies that list other regions are sent there",
 						"region", f.peers.Name(peers[i].ID))
 				}

@@ -245,6 +245,11 @@ func TestRemoved_OnlyIfAPeerConfirmsIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.isolate(b, false)
+		time.Sleep(time.Minute) // virtual
+		if node.fed.Removed() {
+			t.Fatal("a region that nobody has taken over gives up its proxies")
+		}
+		b.takesOver(a, true, "")
 		wait.For(t, time.Minute, "the removal", node.fed.Removed)
 		w.isolate(b, true)
 		time.Sleep(time.Minute) // virtual

@@ -57,10 +57,19 @@ func (m *movedClients) returns(c *client) bool {
 	return moved
 }
 
-func (m *movedClients) expire(now time.Time) {
+// added returns when a client was last added, or the zero time.
+func (m *movedClients) added(c *client) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.at, func(_ uint64, at time.Time) bool { return now.Sub(at) > returnWindow })
+	return m.at[c.key]
+}
+
+func (m *movedClients) expire(now time.Time) { m.forgetBefore(now.Add(-returnWindow)) }
+
+func (m *movedClients) forgetBefore(limit time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.at, func(_ uint64, at time.Time) bool { return at.Before(limit) })
 }
 
 // HandleLoad serves noderpc.StreamShare. It fails on a node to which no stream should move.

@@ -48,6 +48,8 @@ var (
 type failoverStreams struct {
 	// turnedAway are the starting proxies that were rejected once.
 	turnedAway movedClients
+	// served are the guests whose endpoints are from this server, and refused those whose endpoints may be newer than its own.
+	served, refused movedClients
 
 	mu  sync.Mutex
 	all map[*stream]*failoverStream
@@ -101,9 +103,9 @@ func (f *failoverStreams) guests() []*failoverStream {
 }
 
 // isCurrent reports whether this server has the newest state of its region, and keeps receiving changes.
-func (s *Server) isCurrent() bool {
-	return !s.Recovering() && s.canCommit() && (s.cfg.Copies == nil || !s.cfg.Copies.Removed())
-}
+func (s *Server) isCurrent() bool { return !s.Recovering() && s.canCommit() && !s.wasRemoved() }
+
+func (s *Server) wasRemoved() bool { return s.cfg.Copies != nil && s.cfg.Copies.Removed() }
 
 func (s *Server) canCommit() bool { return s.cfg.CanCommit == nil || s.cfg.CanCommit() }
 
@@ -119,8 +121,10 @@ func (st *stream) admitFailover(n *corev3.Node, c *client) error {
 	own, current := s.cfg.Views.View().IsLocalRegion(region), s.isCurrent()
 	var grace time.Duration
 	switch {
-	case own && c.role == ir.RoleGRPC: // it would not try another server
+	case own && c.role == ir.RoleGRPC && !s.wasRemoved(): // once it runs, it would not try another server
 		return nil
+	case own && c.role == ir.RoleGRPC:
+		return errNotCurrent
 	case !current && own && st.needsCertificate(c):
 		c.onlyRenews, grace = true, renewalGrace
 	case !current && own && st.isLastResort(c):
@@ -184,6 +188,8 @@ func (s *Server) runFailover(ctx context.Context) {
 // steerFailover ends the streams that another region should serve.
 func (s *Server) steerFailover(now time.Time) {
 	s.failover.turnedAway.expire(now)
+	s.failover.served.forgetBefore(now.Add(-returnAfter))
+	s.failover.refused.forgetBefore(now.Add(-2 * refuseFor))
 	streams := s.failover.list()
 	if len(streams) == 0 {
 		return
@@ -192,6 +198,9 @@ func (s *Server) steerFailover(now time.Time) {
 	agreed := map[sharedNamespace]bool{}
 	for _, st := range streams {
 		st.releasePolicies()
+		if session := st.session.Load(); st.guest != nil && session != nil && now.Sub(st.connected) >= servedAfter {
+			s.failover.served.add(session.client, now)
+		}
 		switch {
 		case (!current || st.onlyRenews) && now.Sub(st.connected) >= st.grace:
 			st.dismiss(errNotCurrent)

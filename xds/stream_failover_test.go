@@ -404,13 +404,21 @@ func TestFailover_CutLinkRollsNoGuestBack(t *testing.T) {
 	f.receives(stream, lds)
 
 	f.missed.Store(int64(missedEndpointsAfter))
-	hello := failoverHello("dc2")
-	hello.InitialResourceVersions = map[string]string{"web": "1"}
-	f.ended(f.open(hello, holding(eds, "web")), "may have newer endpoints")
+	returning := func(id string) *discoveryv3.DeltaDiscoveryRequest {
+		hello := failoverHello("dc2")
+		hello.Node.Id, hello.InitialResourceVersions = id, map[string]string{"web": "1"}
+		return hello
+	}
+	f.ended(f.open(returning("other"), holding(eds, "web")), "may have newer endpoints")
 	same := holding(eds, "web")
 	same.InitialResourceVersions["web"] = current
-	f.served(f.open(hello, same))
+	f.served(f.open(returning("same"), same))
 	f.served(f.open(failoverHello("dc2"))) // a new proxy has nothing to lose
+
+	f.steerFailover(time.Now().Add(servedAfter))
+	f.served(f.open(returning("same"), holding(eds, "web"))) // its endpoints are from this server
+	f.failover.refused.add(&client{key: registry.ProxyKey(registry.NamespaceOf("", ""), "late")}, time.Now().Add(-refuseFor))
+	f.served(f.open(returning("late"), holding(eds, "web")))
 }
 
 func TestFailover_RemovedRegionPassesItsProxiesOn(t *testing.T) {
@@ -420,7 +428,8 @@ func TestFailover_RemovedRegionPassesItsProxiesOn(t *testing.T) {
 	f.ended(own, "was removed")
 	f.ended(guest, "was removed")
 	f.ended(f.open(failoverHello("dc2")), "was removed")
-	f.served(f.open(testxds.Hello(func(map[string]*structpb.Value) {})))
+	f.ended(f.open(failoverHello("dc1", resources.MetadataRole, string(ir.RoleGRPC))), "was removed")
+	f.served(f.open(testxds.Hello(nil)))
 }
 
 func TestFailover_RegionWithoutMajorityRenewsCertificates(t *testing.T) {

@@ -22,6 +22,10 @@ import (
 const (
 	missedRoutesAfter    = 3 * time.Second
 	missedEndpointsAfter = 8 * time.Second
+	// refuseFor limits how long such a proxy is rejected, because its own endpoints age too.
+	refuseFor = time.Minute
+	// servedAfter is when the stream of a guest has outlasted that decision.
+	servedAfter = 3 * time.Second
 )
 
 // guest describes a client that has failed over from another region. It does not change.
@@ -87,6 +91,24 @@ func (st *stream) admitGuest(c *client, region string) (err error) {
 		g.certificate = st.heldVersions(resources.Secret)[resources.WorkloadSecret]
 	}
 	return nil
+}
+
+// keepNewerEndpoints rejects a returning guest whose endpoints may be newer than the copy of this region.
+func (st *stream) keepNewerEndpoints(s *session) error {
+	c, f := s.client, &st.server.failover
+	if c.guest == nil || !c.guest.missedEndpoints || !f.served.added(c).IsZero() {
+		return nil
+	}
+	first := f.refused.added(c)
+	if !first.IsZero() && time.Since(first) >= refuseFor || !st.hasOtherEndpoints(s) {
+		return nil
+	}
+	if first.IsZero() {
+		f.refused.add(c, time.Now())
+	}
+	err := guests.Refuse("its link to region %q is cut, so the proxy may have newer endpoints", c.guest.region)
+	st.dismiss(err)
+	return err
 }
 
 // calledNamespaces returns the namespaces that a sidecar calls. Some may exist only in its own region.

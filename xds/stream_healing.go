@@ -8,7 +8,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/guests"
 	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/xds/naming"
@@ -86,11 +85,10 @@ func (st *stream) noteReturning(s *session) error {
 		if st.hasOtherPolicies(s) {
 			return st.contradict(s)
 		}
-	case s.client.guest != nil && s.client.guest.missedEndpoints && st.hasOtherEndpoints(s):
-		err := guests.Refuse("its link to region %q is cut, so the proxy may have newer endpoints", s.client.guest.region)
-		st.dismiss(err)
-		return err
 	case s.client.failsOver: // it may have the resources of another region
+		if err := st.keepNewerEndpoints(s); err != nil {
+			return err
+		}
 		s.keepsPolicies.Store(st.mayBeAhead(s.client) && st.hasOtherPolicies(s))
 	}
 	return nil

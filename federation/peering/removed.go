@@ -17,8 +17,15 @@ import (
 // askRemovedWithin allows for a handshake and a call over a slow link.
 const askRemovedWithin = 3 * time.Second
 
-// WasRemovedBy reports whether a peer confirms that it has removed this region. Each turn asks another of its servers.
-func (a *Admission) WasRemovedBy(ctx context.Context, p *Peer, turn int) bool {
+// The responses to rpc.Removed. It is empty for a region that was not removed.
+const (
+	onlyRemoved  byte = 1
+	alsoReplaced byte = 2 // it was taken over too
+)
+
+// WasReplacedBy reports whether a peer has removed this region after its takeover or retirement. A removal alone leaves
+// a working region. Each turn asks another of the peer's servers.
+func (a *Admission) WasReplacedBy(ctx context.Context, p *Peer, turn int) bool {
 	addresses := p.Doc.GetAddresses()
 	if len(addresses) == 0 {
 		return false
@@ -39,11 +46,19 @@ func (a *Admission) WasRemovedBy(ctx context.Context, p *Peer, turn int) bool {
 	}
 	defer s.Close()
 	answer, _, err := rpc.Once(ctx, s, rpc.Removed, nil)
-	return err == nil && answer.Err == nil && len(answer.Body) > 0
+	if err != nil || answer.Err != nil || len(answer.Body) == 0 {
+		return false
+	}
+	retired := false
+	err = a.here.Read(func(r state.Reader) (err error) {
+		_, retired, err = state.Get(r, RetirementKey(p.ID), 0)
+		return err
+	})
+	return answer.Body[0] == alsoReplaced || retired && err == nil
 }
 
-// answerRemoved returns one byte for a removed region, and none otherwise. The CA of that region was deleted with it, so
-// the caller is not authenticated. A healing region may have lost a later invitation.
+// answerRemoved serves rpc.Removed. The CA of a removed region was deleted with it, so the caller is not
+// authenticated. A healing region may have lost a later invitation.
 func (a *Admission) answerRemoved(caller [16]byte) (body []byte, err error) {
 	if _, healing := a.peers.HealingSince(); healing {
 		return nil, nil
@@ -51,9 +66,16 @@ func (a *Admission) answerRemoved(caller [16]byte) (body []byte, err error) {
 	err = a.here.Read(func(r state.Reader) error {
 		regions, err := state.Regions(r)
 		if slices.ContainsFunc(regions, func(g record.Region) bool { return g.ID == caller && g.Removed }) {
-			body = []byte{1}
+			body = []byte{onlyRemoved}
 		}
 		return err
 	})
+	if err != nil || body == nil || a.TakenOverAt == nil {
+		return body, err
+	}
+	at, err := a.TakenOverAt(caller)
+	if !at.IsZero() {
+		body[0] = alsoReplaced
+	}
 	return body, err
 }

@@ -29,7 +29,7 @@ type Copies interface {
 	HasWrites(v *registry.View, in registry.NamespaceKey, by time.Time) (bool, error)
 	// Missed returns for how long a peer may have worked without reaching this region, if that is known.
 	Missed(peer [16]byte) (d time.Duration, known bool)
-	// Removed reports whether the peers have removed this region, so that its copies are no longer updated.
+	// Removed reports whether the peers have removed this region after its takeover or retirement.
 	Removed() bool
 }
 
