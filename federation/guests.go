@@ -13,6 +13,7 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/guests"
 	"supercluster/region/record"
+	"supercluster/region/state"
 	"supercluster/registry"
 )
 
@@ -60,6 +61,25 @@ func (f *Federation) Missed(peer [16]byte) (d time.Duration, known bool) {
 	}
 	_, known = f.Age(peer)
 	return f.reach.Outlived(peer), known
+}
+
+// Stuck reports whether a disk alarm keeps this region from importing the changes of a working peer. f can be nil.
+func (f *Federation) Stuck() (stuck bool) {
+	const behindAfter = 3 * time.Second
+	if f == nil {
+		return false
+	}
+	peers, _ := f.peers.List()
+	behind := slices.ContainsFunc(peers, func(p *peering.Peer) bool {
+		silence, heard := f.Silence(p.ID)
+		age, known := f.Age(p.ID)
+		return heard && silence < behindAfter && (!known || age-silence > behindAfter)
+	})
+	return behind && f.here.Read(func(r state.Reader) error {
+		summary, err := state.Summarize(r)
+		stuck = len(summary.Alarms) > 0
+		return err
+	}) == nil && stuck
 }
 
 // Removed reports whether this region reaches no peer, and one of them has removed it after its takeover or retirement.

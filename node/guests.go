@@ -73,3 +73,6 @@ func (l *late) Missed(peer [16]byte) (time.Duration, bool) { return l.federation
 
 // Removed implements guests.Copies.
 func (l *late) Removed() bool { return l.federation.Removed() }
+
+// Stuck implements guests.Copies.
+func (l *late) Stuck() bool { return l.federation.Stuck() }

@@ -103,7 +103,9 @@ func (f *failoverStreams) guests() []*failoverStream {
 }
 
 // isCurrent reports whether this server has the newest state of its region, and keeps receiving changes.
-func (s *Server) isCurrent() bool { return !s.Recovering() && s.canCommit() && !s.wasRemoved() }
+func (s *Server) isCurrent() bool {
+	return !s.Recovering() && s.canCommit() && !s.wasRemoved() && (s.cfg.Copies == nil || !s.cfg.Copies.Stuck())
+}
 
 func (s *Server) wasRemoved() bool { return s.cfg.Copies != nil && s.cfg.Copies.Removed() }
 

@@ -35,7 +35,7 @@ type failoverRig struct {
 	t                                          *testing.T
 	registry                                   *registryOf
 	stalled, unshared, frozen, lost, takenOver atomic.Bool
-	removed                                    atomic.Bool
+	removed, stuck                             atomic.Bool
 	missed                                     atomic.Int64
 }
 
@@ -68,6 +68,8 @@ func (f *failoverRig) Missed([16]byte) (time.Duration, bool) {
 }
 
 func (f *failoverRig) Removed() bool { return f.removed.Load() }
+
+func (f *failoverRig) Stuck() bool { return f.stuck.Load() }
 
 // behindIn is a region that lacks the latest writes of one namespace.
 type behindIn struct {
@@ -419,6 +421,13 @@ func TestFailover_CutLinkRollsNoGuestBack(t *testing.T) {
 	f.served(f.open(returning("same"), holding(eds, "web"))) // its endpoints are from this server
 	f.failover.refused.add(&client{key: registry.ProxyKey(registry.NamespaceOf("", ""), "late")}, time.Now().Add(-refuseFor))
 	f.served(f.open(returning("late"), holding(eds, "web")))
+}
+
+func TestFailover_LeavesARegionThatCannotImport(t *testing.T) {
+	f := newFailoverRig(t)
+	stream := f.served(f.open(failoverHello("dc1")))
+	f.stuck.Store(true)
+	f.ended(stream, "cannot commit")
 }
 
 func TestFailover_RemovedRegionPassesItsProxiesOn(t *testing.T) {

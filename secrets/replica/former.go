@@ -13,8 +13,9 @@ import (
 	"supercluster/region/state"
 )
 
-// loadHomes determines the homes that the metadata record announces. While a former home may still offer an
-// adopted secret, they outlast the secret. Otherwise the old values would return when it is destroyed.
+// loadHomes determines the homes that the metadata record announces. They outlast an adopted secret, because its old
+// values would otherwise return with the records of a former home, which can join again after its removal. A later secret of
+// the same name keeps them only while a former home still offers the old one.
 func (s *sending) loadHomes(rows state.Reader) error {
 	if s.secret != nil && s.secret.Message.GetStatus().GetHomeId() == "" {
 		s.homes = s.homesOf(s.secret.Message)
@@ -24,37 +25,10 @@ func (s *sending) loadHomes(rows state.Reader) error {
 		return nil
 	}
 	all, err := s.readOffers(rows, s.id, s.ref.Namespace, "")
-	if slices.ContainsFunc(all.named, func(o *offer) bool { return stored.indexOf(o) >= 0 }) {
-		s.homes = stored
-	}
-	if err != nil || len(s.homes) > 0 {
-		return err
-	}
-	unknown, err := s.offersUnknown(rows, stored)
-	if unknown {
+	if s.secret == nil || slices.ContainsFunc(all.named, func(o *offer) bool { return stored.indexOf(o) >= 0 }) {
 		s.homes = stored
 	}
 	return err
-}
-
-// offersUnknown reports whether a former home was removed, or has joined again and is still being imported. It may return
-// with the secret.
-func (s *sending) offersUnknown(rows state.Reader, stored homes) (bool, error) {
-	regions, err := state.Regions(rows)
-	for i := 1; err == nil && i < len(regions); i++ {
-		o := &offer{alias: uint32(i + 1), origin: origin{home: regions[i].ID}}
-		next := stored.after(o.homeID())
-		if next == nil {
-			continue
-		}
-		if regions[i].Removed || !s.heardSince(regions[i].ID, next.GetSince().AsTime(), time.Now()) {
-			return true, nil
-		}
-		if err = o.readProgress(rows, s.id); err == nil && !o.settled {
-			return true, nil
-		}
-	}
-	return false, err
 }
 
 // sendSuccessor handles a secret that has a new home, and reports whether it has one. Its only record names

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -150,6 +151,13 @@ func TestSecretHomes_Takeover(t *testing.T) {
 
 	dc1.cutFrom(false, "dc2", "dc3")
 	secretsOfAReturningHome(dc1, dc2, dc3)
+
+	// A region that imports the log of the former home later must still learn of the destruction.
+	if !slices.ContainsFunc(dc2.records(record.KindSecretReplica), func(r record.Record) bool {
+		return r.Key.Scope == record.ScopeRegion && strings.HasPrefix(r.Key.Name, "destroyed")
+	}) {
+		t.Error("the new home has forgotten that it destroyed a secret")
+	}
 
 	// A restore does not make the former home a writer again.
 	dc1.restoreFrom(backup)
