@@ -63,7 +63,8 @@ func (f *Federation) Missed(peer [16]byte) (d time.Duration, known bool) {
 	return f.reach.Outlived(peer), known
 }
 
-// Stuck reports whether a disk alarm keeps this region from importing the changes of a working peer. f can be nil.
+// Stuck reports whether a disk alarm keeps this region from importing the changes of a peer. That lasts while the peer is
+// down, because proxies may have received them there. f can be nil.
 func (f *Federation) Stuck() (stuck bool) {
 	const behindAfter = 3 * time.Second
 	if f == nil {
@@ -73,7 +74,7 @@ func (f *Federation) Stuck() (stuck bool) {
 	behind := slices.ContainsFunc(peers, func(p *peering.Peer) bool {
 		silence, heard := f.Silence(p.ID)
 		age, known := f.Age(p.ID)
-		return heard && silence < behindAfter && (!known || age-silence > behindAfter)
+		return heard && (!known || age-silence > behindAfter)
 	})
 	return behind && f.here.Read(func(r state.Reader) error {
 		summary, err := state.Summarize(r)

@@ -93,14 +93,15 @@ func (f federationService) removeHere(ctx context.Context, admin federation.Admi
 // strandedGuests warns about the proxies of a region that this one serves. They stay, but lose what the removal deletes.
 func (p *preview) strandedGuests(ctx context.Context, region [16]byte) {
 	const maxNamed = 5
-	peer, known := p.api.cfg.Views.View().RegionNamed(idText(region))
+	v := p.api.cfg.Views.View()
+	peer, known := v.RegionNamed(idText(region))
 	if !known {
 		return
 	}
 	caller, count := &core.CallFrom(ctx).Principal, 0
 	var names []string
 	for x := range p.api.proxies(listTimeout).From(ctx, "") {
-		if x.GetGuestFrom() != peer.Name {
+		if from, ok := v.RegionNamed(x.GetGuestFrom()); !ok || from.ID != region { // a proxy may use a former name
 			continue
 		}
 		count++

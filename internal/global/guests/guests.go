@@ -31,7 +31,7 @@ type Copies interface {
 	Missed(peer [16]byte) (d time.Duration, known bool)
 	// Removed reports whether the peers have removed this region after its takeover or retirement.
 	Removed() bool
-	// Stuck reports whether a disk alarm keeps this region from importing the changes of a working peer.
+	// Stuck reports whether a disk alarm keeps this region from importing the changes of a peer.
 	Stuck() bool
 }
 
