@@ -390,13 +390,3 @@ func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string
 	}
 	return out, true, nil
 }
-
-// RemovePeer ends the exchange with a region. What came from it is no longer shown.
-func (a *Admission) RemovePeer(ctx context.Context, name string, w record.Writer) error {
-	region, err := a.peers.RegionID(name)
-	if err != nil {
-		return err
-	}
-	_, err = a.here.Propose(ctx, record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: region, Removed: true, Writer: w}})
-	return err
-}

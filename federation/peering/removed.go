@@ -11,6 +11,16 @@ import (
 	"supercluster/region/state"
 )
 
+// RemovePeer ends the exchange with a region. What came from it is no longer shown.
+func (a *Admission) RemovePeer(ctx context.Context, name string, w record.Writer) error {
+	region, err := a.peers.RegionID(name)
+	if err != nil {
+		return err
+	}
+	_, err = a.here.Propose(ctx, record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: region, Removed: true, Writer: w}})
+	return err
+}
+
 // A peer that has removed this region rejects its certificate, and so does one that has lost its data. Only the first
 // has a record of the removal.
 
