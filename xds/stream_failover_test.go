@@ -19,6 +19,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/global/guests"
 	"supercluster/internal/testutil/testxds"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
@@ -417,7 +418,9 @@ func TestFailover_CutLinkRollsNoGuestBack(t *testing.T) {
 	f.served(f.open(returning("same"), same))
 	f.served(f.open(failoverHello("dc2"))) // a new proxy has nothing to lose
 
-	f.steerFailover(time.Now().Add(servedAfter))
+	wait.For(t, patience, "a served guest", func() bool {
+		return !f.failover.served.added(&client{key: registry.ProxyKey(registry.NamespaceOf("", ""), "same")}).IsZero()
+	})
 	f.served(f.open(returning("same"), holding(eds, "web"))) // its endpoints are from this server
 	f.failover.refused.add(&client{key: registry.ProxyKey(registry.NamespaceOf("", ""), "late")}, time.Now().Add(-refuseFor))
 	f.served(f.open(returning("late"), holding(eds, "web")))
