@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -25,9 +26,14 @@ func TestRebuilt_TakesEverythingBack(t *testing.T) {
 		if _, err := a.fed().Admin().Rename(t.Context(), "west", record.Writer{}); err != nil {
 			t.Fatal(err)
 		}
+		mesh := func(sequence uint64, root string) *pb.MeshTrust {
+			return &pb.MeshTrust{Sequence: sequence, Domains: []*pb.TrustDomain{{Name: "alpha.example", Roots: [][]byte{[]byte(root)}}}}
+		}
+		a.succeeds(a.fed().PublishMeshTrust(t.Context(), mesh(1, "lost")))
 		w.converge(15 * time.Second)
 		events := b.store.eventsOf(denyRule)
 		a.startsEmpty()
+		a.succeeds(a.fed().PublishMeshTrust(t.Context(), mesh(2, "new")))
 		w.isolate(a, false)
 		a.rejoins(b)
 		a.finishesHealing()
@@ -38,6 +44,10 @@ func TestRebuilt_TakesEverythingBack(t *testing.T) {
 		w.allShow(config("beta/x"), "of beta", a)
 		if n := b.store.eventsOf(denyRule) - events; n > 1 {
 			t.Errorf("the intention changed %d times in beta, so it was missing in between", n)
+		}
+		a.succeeds(a.fed().PublishMeshTrust(t.Context(), mesh(2, "new"))) // its CA has not inherited the root yet
+		if doc, _, err := a.fed().peers.StoredSelf(); err != nil || len(doc.GetMesh().GetDomains()[0].GetRoots()) != 2 {
+			t.Errorf("got the workload roots %v, %v", doc.GetMesh(), err)
 		}
 		if st := a.status(); st.GetRegion().GetName() != "west" || len(st.GetPeers()) != 2 || st.GetIncarnation() != 2 {
 			t.Errorf("status %v", st)

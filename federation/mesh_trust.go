@@ -7,10 +7,13 @@ import (
 	"supercluster/region/record"
 )
 
-// PublishMeshTrust stores the roots of the workload CA in this region's document.
+// PublishMeshTrust stores the roots of the workload CA in this region's document. It leaves newer ones, which a healing
+// has recovered and the CA has yet to inherit.
 func (f *Federation) PublishMeshTrust(ctx context.Context, mesh *pb.MeshTrust) error {
 	_, err := f.peers.ChangeSelf(ctx, record.Writer{Actor: "federation"}, func(doc *pb.Region) error {
-		doc.Mesh = mesh
+		if mesh.GetSequence() >= doc.GetMesh().GetSequence() {
+			doc.Mesh = mesh
+		}
 		return nil
 	})
 	return err

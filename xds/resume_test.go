@@ -93,6 +93,8 @@ func TestResume_ACertificateIsKeptOnlyWhileItFits(t *testing.T) {
 			t.Fatalf("a kept certificate was not replaced after the rotation: %v", err)
 		}
 	}
+	ca.SetTrust(&workload.Trust{Authority: "2", Inherited: []string{"1"}, Domains: []workload.Domain{next.Domain}})
+	connect("a certificate from before a rebuild", "web", version, false)
 }
 
 func TestResume_AKeptCertificateIsRenewedOnTime(t *testing.T) {

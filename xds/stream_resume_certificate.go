@@ -30,6 +30,7 @@ func isDue(version string, now time.Time) bool {
 }
 
 // adopt takes over the certificate with a version if it is for this identity, from the active CA, and not due for renewal.
+// One from an inherited CA is kept too, because other proxies may not have the root of the active one yet.
 func (id *identity) adopt(version string, now time.Time) bool {
 	_, marks := resources.ParseMarks(version)
 	trust := id.renewal.trust
@@ -39,8 +40,14 @@ func (id *identity) adopt(version string, now time.Time) bool {
 	if !now.Before(leaf.RenewAt) || leaf.NotAfter.Before(leaf.RenewAt) {
 		return false
 	}
+	signedBy := func(authority string) bool {
+		signed := leaf
+		signed.Authority = authority
+		return marksOf(signed) == marks
+	}
 	for _, d := range trust.All() {
-		if leaf.ID = id.name.ID(d.Name); d.Local && marksOf(leaf) == marks {
+		leaf.ID = id.name.ID(d.Name)
+		if d.Local && (signedBy(trust.Authority) || slices.ContainsFunc(trust.Inherited, signedBy)) {
 			id.certificate.current.Store(&meshVersion{id: leaf.ID, expires: leaf.NotAfter})
 			id.renewal.kept(leaf, d.Roots)
 			return true

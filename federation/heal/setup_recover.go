@@ -158,6 +158,7 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 			for _, lost := range s.doc.GetSharedTenants() {
 				doc.SharedTenants = append(slices.DeleteFunc(doc.SharedTenants, func(t *pb.SharedTenant) bool { return t.GetUid() == lost.GetUid() }), lost)
 			}
+			s.mergeRoots(doc)
 			return s.mergeCosts(doc)
 		})
 		return err
@@ -197,6 +198,7 @@ func (s *lostSetup) mergeDocument(ctx context.Context) error {
 			removed := slices.Concat(doc.SharedTenants[at].GetRemovedPlacements(), lost.GetRemovedPlacements())
 			doc.SharedTenants[at].RemovedPlacements = slices.Compact(slices.Sorted(slices.Values(removed)))
 		}
+		s.mergeRoots(doc)
 		return s.mergeCosts(doc)
 	})
 	return err

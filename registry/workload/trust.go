@@ -11,6 +11,8 @@ type Trust struct {
 	Domains []Domain
 	// Authority is the ID of the CA that signs the new certificates of this region.
 	Authority string
+	// Inherited are the IDs of the CAs that this region had before it lost its data. Their certificates remain valid.
+	Inherited []string
 }
 
 // Domain is a trust domain. A region has two while it changes to a new one.

@@ -105,6 +105,7 @@ func (a *Authority) refresh() (*snapshot, error) {
 // readTrust completes a snapshot that has an active certificate.
 func (a *Authority) readTrust(rows state.Reader, v *registry.View, before, next *snapshot) error {
 	next.trust, next.tenants = &workload.Trust{Authority: inState(next.ca, active).GetAuthority().GetId()}, map[string]string{}
+	next.trust.Inherited = inherited(next.ca)
 	for _, d := range ownDomains(next.ca) {
 		next.trust.Domains = append(next.trust.Domains, workload.Domain{
 			Name: d.GetName(), RegionID: a.cfg.RegionID, Region: v.Region(), Local: true, Sequence: next.ca.GetSequence(), Roots: rootsText(d.GetRoots()),

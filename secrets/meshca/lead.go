@@ -63,6 +63,12 @@ func (a *Authority) lead(ctx context.Context) {
 
 func (t *term) step(ctx context.Context) error {
 	s := t.current.Load()
+	if t.recovered(s.ca) != nil {
+		var err error
+		if s, err = t.update(ctx, automatic, func(*pb.StoredMeshCA, time.Time) error { return nil }); err != nil {
+			return err
+		}
+	}
 	if s.trust == nil {
 		return nil
 	}

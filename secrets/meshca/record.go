@@ -43,6 +43,9 @@ func (a *Authority) update(ctx context.Context, w write, change func(ca *pb.Stor
 			return nil, err
 		}
 		ca, now := proto.CloneOf(before), time.Now()
+		if err := a.inherit(ctx, ca, now); err != nil {
+			return nil, err
+		}
 		if err := change(ca, now); err != nil {
 			return nil, err
 		}
