@@ -55,9 +55,9 @@ func (st *stream) hasOtherPolicies(s *session) bool {
 		!s.inside && s.lacksVersion(resources.VirtualHost, st.heldVersions(resources.VirtualHost), exact)
 }
 
-// hasOtherEndpoints reports whether serving a delta client would change its endpoints. Unlike routes, they cannot be
-// withheld, because a changed cluster waits for them.
-func (st *stream) hasOtherEndpoints(s *session) bool {
+// otherEndpoints returns the clusters whose endpoints would change if a delta client were served. Unlike routes, they cannot
+// be withheld, because a changed cluster waits for them.
+func (st *stream) otherEndpoints(s *session) (clusters []string) {
 	st.endTurn()
 	versions := st.heldVersions(resources.Endpoint)
 	s.mu.Lock()
@@ -66,10 +66,10 @@ func (st *stream) hasOtherEndpoints(s *session) bool {
 	defer s.cache.mu.RUnlock()
 	for name, text := range versions {
 		if !s.servesEndpoints(name, text) {
-			return true
+			clusters = append(clusters, name)
 		}
 	}
-	return false
+	return clusters
 }
 
 // servesEndpoints reports whether a version of a cluster's endpoints is current. It requires both locks.

@@ -13,6 +13,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 	"supercluster/xds/ir"
@@ -30,6 +31,11 @@ const (
 	returnsPerCheck = 50
 	// startGrace is the time in which a starting proxy loads its configuration from a server that is its last resort.
 	startGrace = 10 * time.Second
+	// A running proxy that keeps coming back for strandedAfter, with pauses below strandedPause, is accepted nowhere else.
+	// A healing region then sends it endpoints for strandedGrace.
+	strandedAfter = 15 * time.Second
+	strandedPause = 20 * time.Second
+	strandedGrace = 30 * time.Second
 	// A guest whose workload certificate is due tries its own region every renewalRetry, and stays there for renewalGrace.
 	renewalRetry = 30 * time.Second
 	renewalGrace = 5 * time.Second
@@ -50,6 +56,8 @@ type failoverStreams struct {
 	turnedAway movedClients
 	// served are the guests whose endpoints are from this server, and refused those whose endpoints may be newer than its own.
 	served, refused movedClients
+	// firstTry and lastTry have the times at which running proxies came to their healing region.
+	firstTry, lastTry movedClients
 
 	mu  sync.Mutex
 	all map[*stream]*failoverStream
@@ -131,6 +139,8 @@ func (st *stream) admitFailover(n *corev3.Node, c *client) error {
 		c.onlyRenews, grace = true, renewalGrace
 	case !current && own && st.isLastResort(c):
 		grace = startGrace
+	case !current && own && st.isStranded(c, time.Now()):
+		grace = strandedGrace
 	case !current:
 		return errNotCurrent
 	case !own:
@@ -175,6 +185,20 @@ func (st *stream) isLastResort(c *client) bool {
 	return len(st.heldVersions(resources.Listener)) == 0
 }
 
+// isStranded reports whether a running proxy needs this region although it is healing. Its session has a hold, so it
+// receives only what is known to be current.
+func (st *stream) isStranded(c *client, now time.Time) bool {
+	f := &st.server.failover
+	if !c.returning || st.phase != outdated.Healing {
+		return false
+	}
+	if now.Sub(f.lastTry.added(c)) >= strandedPause {
+		f.firstTry.add(c, now)
+	}
+	f.lastTry.add(c, now)
+	return now.Sub(f.firstTry.added(c)) >= strandedAfter && f.lastTry.returns(c) // afterwards, it tries the others again
+}
+
 // dismiss ends a stream, and sends it nothing that is published afterwards.
 func (st *stream) dismiss(reason error) {
 	st.dismissed.Store(true)
@@ -192,6 +216,8 @@ func (s *Server) steerFailover(now time.Time) {
 	s.failover.turnedAway.expire(now)
 	s.failover.served.forgetBefore(now.Add(-returnAfter))
 	s.failover.refused.forgetBefore(now.Add(-2 * refuseFor))
+	s.failover.lastTry.forgetBefore(now.Add(-strandedPause))
+	s.failover.firstTry.forgetBefore(now.Add(-strandedAfter - 2*strandedPause))
 	streams := s.failover.list()
 	if len(streams) == 0 {
 		return

@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/global/guests"
+	"supercluster/internal/global/outdated"
 	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
@@ -424,6 +425,25 @@ func TestFailover_CutLinkRollsNoGuestBack(t *testing.T) {
 	f.served(f.open(returning("same"), holding(eds, "web"))) // its endpoints are from this server
 	f.failover.refused.add(&client{key: registry.ProxyKey(registry.NamespaceOf("", ""), "late")}, time.Now().Add(-refuseFor))
 	f.served(f.open(returning("late"), holding(eds, "web")))
+	f.registry.ImportedFrom(t, 2, "pay", 9003)
+	f.failover.refused.add(&client{key: registry.ProxyKey(registry.NamespaceOf("", ""), "payer")}, time.Now().Add(-refuseFor))
+	f.ended(f.open(returning("payer"), holding(eds, "pay")), "may have newer endpoints") // only its own region has that service
+}
+
+func TestFailover_HealingRegionServesAProxyThatNoOtherAccepts(t *testing.T) {
+	st, now := &stream{server: &Server{}, phase: outdated.Healing}, time.Now()
+	for _, try := range []struct {
+		after time.Duration
+		want  bool
+	}{
+		{0, false}, {returnAfter, false}, {returnAfter, false}, // a guest that is sent back
+		{8 * time.Second, false}, {8 * time.Second, true}, {time.Second, false},
+	} {
+		now = now.Add(try.after)
+		if got := st.isStranded(&client{returning: true}, now); got != try.want {
+			t.Fatalf("%+v: got %t", try, got)
+		}
+	}
 }
 
 func TestFailover_LeavesARegionThatCannotImport(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/global/guests"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -22,7 +23,8 @@ import (
 const (
 	missedRoutesAfter    = 3 * time.Second
 	missedEndpointsAfter = 8 * time.Second
-	// refuseFor limits how long such a proxy is rejected, because its own endpoints age too.
+	// refuseFor limits how long such a proxy is rejected, because its own endpoints age too. There is no limit if it would lose
+	// the newer endpoints of a service that has no others.
 	refuseFor = time.Minute
 	// servedAfter is when the stream of a guest has outlasted that decision.
 	servedAfter = 3 * time.Second
@@ -99,8 +101,9 @@ func (st *stream) keepNewerEndpoints(s *session) error {
 	if c.guest == nil || !c.guest.missedEndpoints || !f.served.added(c).IsZero() {
 		return nil
 	}
-	first := f.refused.added(c)
-	if !first.IsZero() && time.Since(first) >= refuseFor || !st.hasOtherEndpoints(s) {
+	first, changed := f.refused.added(c), st.otherEndpoints(s)
+	irreplaceable := func(cluster string) bool { return !s.runsElsewhere(cluster) }
+	if len(changed) == 0 || !first.IsZero() && time.Since(first) >= refuseFor && !slices.ContainsFunc(changed, irreplaceable) {
 		return nil
 	}
 	if first.IsZero() {
@@ -109,6 +112,15 @@ func (st *stream) keepNewerEndpoints(s *session) error {
 	err := guests.Refuse("its link to region %q is cut, so the proxy may have newer endpoints", c.guest.region)
 	st.dismiss(err)
 	return err
+}
+
+// runsElsewhere reports whether the service of a cluster has a usable instance outside the own region of a guest.
+func (s *session) runsElsewhere(cluster string) bool {
+	service, ok := s.serviceOf(cluster)
+	own, isPeer := s.latest.Load().RegionNamed(s.client.dialect.Origin)
+	return !isPeer || ok && slices.ContainsFunc(service.Instances, func(in *registry.InstanceView) bool {
+		return in.Key.Scope != own.Alias && in.Health != pb.Health_HEALTH_CRITICAL
+	})
 }
 
 // calledNamespaces returns the namespaces that a sidecar calls. Some may exist only in its own region.

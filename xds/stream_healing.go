@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -192,9 +193,7 @@ func (s *session) passesHold(t resources.Type, e *entry) bool {
 // registeredAgain reports whether the service of a cluster has a passing instance that has changed since the start, and
 // no other local instance that might be gone without a check noticing.
 func (s *session) registeredAgain(cluster string) (fresh bool) {
-	tenant, rest := naming.CutTenant(cluster)
-	name, namespace, _, _ := naming.ParseName(rest)
-	service, ok := s.latest.Load().Service(registry.ServiceOf(cmp.Or(tenant, s.client.namespace.Tenant), namespace, name))
+	service, ok := s.serviceOf(cluster)
 	if !ok {
 		return false
 	}
@@ -206,6 +205,13 @@ func (s *session) registeredAgain(cluster string) (fresh bool) {
 		}
 	}
 	return fresh
+}
+
+func (s *session) serviceOf(cluster string) (*registry.ServiceView, bool) {
+	cluster, _, _ = strings.Cut(cluster, "@")
+	tenant, rest := naming.CutTenant(cluster)
+	name, namespace, _, _ := naming.ParseName(rest)
+	return s.latest.Load().Service(registry.ServiceOf(cmp.Or(tenant, s.client.namespace.Tenant), namespace, name))
 }
 
 // healingWarnings reports that a proxy keeps its configuration.
