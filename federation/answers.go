@@ -123,7 +123,7 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 	case rpc.Move:
 		return f.adopter.Answer(ctx, peer, payload)
 	case rpc.Leave:
-		return nil, f.adopter.AnswerLeave(ctx, peer, payload)
+		return f.adopter.AnswerRetiring(ctx, peer, payload)
 	case rpc.Remove:
 		return f.answerRemove(ctx, peer, payload)
 	case rpc.Relay:

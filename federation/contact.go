@@ -179,8 +179,8 @@ func (c *contact) rejected(peer string, cause error) *pb.FederationProblem {
 	if link.RejectedByPeer(cause) && c.f.Removed() {
 		return &pb.FederationProblem{
 			Code: "peer-rejects", Region: peer, Command: "supercluster backup create --out DIRECTORY",
-			Summary: fmt.Sprintf("region %q rejects the certificate of this region, which was taken over and removed; its records and "+
-				"tokens are outdated, so back it up and shut it down, and let a new region without its data join instead", peer),
+			Summary: fmt.Sprintf("region %q rejects the certificate of this region, which it has removed as lost; its records and "+
+				"tokens are outdated, so back it up and shut it down, or bring it back with `supercluster region peer invite` there", peer),
 		}
 	}
 	if link.RejectedByPeer(cause) {

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"net"
 	"sync/atomic"
@@ -65,6 +66,8 @@ type Config struct {
 	// Operator reports whether the caller, an operator in its own region, is one here. This region follows the adoptions of such callers; if it is nil,
 	// those of nobody.
 	Operator func(c *ForwardedCall) bool
+	// Proxies lists the proxies that are connected to this region. It may be nil.
+	Proxies func(context.Context) iter.Seq[*pb.Proxy]
 	// Problems returns the problems of the parts that build on federation. It may be nil.
 	Problems func() []*pb.FederationProblem
 	// Readiness reports to a peer what the loss of this region would cost some tenants. It may be nil.
@@ -153,7 +156,7 @@ func New(cfg Config) (*Federation, error) {
 	if err := f.makeParts(); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the federation metrics")
 	}
-	f.gate, f.admission.TakenOverAt = f.newGate(), f.adopter.TakenOverAt
+	f.gate, f.admission.Fates = f.newGate(), f.adopter
 	l := cfg.Link
 	f.gate.Observe(&l)
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}

@@ -66,24 +66,29 @@ func (f *Federation) Missed(peer [16]byte) (d time.Duration, known bool) {
 // Stuck reports whether a disk alarm keeps this region from importing the changes of a peer. That lasts while the peer is
 // down, because proxies may have received them there. f can be nil.
 func (f *Federation) Stuck() (stuck bool) {
-	const behindAfter = 3 * time.Second
-	if f == nil {
-		return false
-	}
-	peers, _ := f.peers.List()
-	behind := slices.ContainsFunc(peers, func(p *peering.Peer) bool {
-		silence, heard := f.Silence(p.ID)
-		age, known := f.Age(p.ID)
-		return heard && (!known || age-silence > behindAfter)
-	})
-	return behind && f.here.Read(func(r state.Reader) error {
-		summary, err := state.Summarize(r)
-		stuck = len(summary.Alarms) > 0
+	return f != nil && f.isBehind() && f.here.Read(func(r state.Reader) (err error) {
+		stuck, err = hasAlarm(r)
 		return err
 	}) == nil && stuck
 }
 
-// Removed reports whether this region reaches no peer, and one of them has removed it after its takeover or retirement.
+// isBehind reports whether a peer has announced changes that this region has not imported in time.
+func (f *Federation) isBehind() bool {
+	const behindAfter = 3 * time.Second
+	peers, _ := f.peers.List()
+	return slices.ContainsFunc(peers, func(p *peering.Peer) bool {
+		silence, heard := f.Silence(p.ID)
+		age, known := f.Age(p.ID)
+		return heard && (!known || age-silence > behindAfter)
+	})
+}
+
+func hasAlarm(r state.Reader) (bool, error) {
+	summary, err := state.Summarize(r)
+	return len(summary.Alarms) > 0, err
+}
+
+// Removed reports whether this region reaches no peer, and one of them has removed it as lost, or after its retirement.
 // It requires WatchRemoval. f can be nil.
 func (f *Federation) Removed() bool { return f != nil && f.removed.Load() }
 

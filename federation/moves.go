@@ -19,7 +19,7 @@ func (f *Federation) Adopter() *adoption.Adopter {
 
 func (f *Federation) newAdopter() *adoption.Adopter {
 	return adoption.New(adoption.Config{
-		Here: f.here, Peers: f.peers, Silence: f.Silence, Secrets: f.cfg.Secrets, Access: f.cfg.Access,
+		Here: f.here, Peers: f.peers, Silence: f.Silence, Secrets: f.cfg.Secrets, Access: f.cfg.Access, Proxies: f.cfg.Proxies,
 		Age:        func(region [16]byte) (time.Duration, bool) { return f.Ages()(region) },
 		ChannelAge: f.progress.Ages.Of,
 		Ask: func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error) {

@@ -41,7 +41,7 @@ func (f *Federation) outageProblems(r state.Reader) (all []*pb.FederationProblem
 	if f.lacksQuorum() {
 		return append(all, outage.NoQuorum(f.peers.Name(f.here.Identity.RegionID))), nil
 	}
-	if leads, _ := f.here.Store.Leads(); !leads {
+	if leads, _ := f.here.Store.Leads(); !leads || f.Removed() {
 		return nil, nil
 	}
 	peers, _ := f.peers.List()
@@ -60,6 +60,20 @@ func (f *Federation) outageProblems(r state.Reader) (all []*pb.FederationProblem
 		}
 	}
 	return all, nil
+}
+
+// alarmProblem is a problemSource.
+func (f *Federation) alarmProblem(r state.Reader) ([]*pb.FederationProblem, error) {
+	if !f.isBehind() {
+		return nil, nil
+	}
+	if raised, err := hasAlarm(r); err != nil || !raised {
+		return nil, err
+	}
+	return []*pb.FederationProblem{{
+		Code: "imports-blocked", Command: "supercluster status",
+		Summary: "a disk alarm keeps the changes of other regions out, including new denies; free space on the node that has raised it",
+	}}, nil
 }
 
 // silentFor is Silence, counted from the start of this node for a region that it has not heard.

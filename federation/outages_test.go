@@ -116,3 +116,18 @@ func TestRemoval_IsRelayed(t *testing.T) {
 		})
 	})
 }
+
+func TestProblems_DiskAlarmBlocksImports(t *testing.T) {
+	withRecovery(t, func(t *testing.T, w *world, a, b, _ *site) {
+		b.noSpace(true)
+		time.Sleep(10 * time.Second) // virtual
+		if b.fed().Stuck() {
+			t.Error("a region that has missed nothing gives up its proxies")
+		}
+		a.put(config("app/new"), "1")
+		w.until(time.Minute, "beta is stuck", b.fed().Stuck)
+		b.awaitProblems("imports-blocked")
+		b.noSpace(false)
+		b.awaitProblems()
+	})
+}

@@ -16,6 +16,7 @@ func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err 
 		f.gate.Problems,
 		f.healer.Problems,
 		f.outageProblems,
+		f.alarmProblem,
 		f.adopter.Problems,
 		f.adopter.MoveProblems,
 		cloneProblem,

@@ -258,3 +258,33 @@ func TestRemoved_OnlyIfAPeerConfirmsIt(t *testing.T) {
 		}
 	})
 }
+
+func TestRemoved_DependsOnTheStateAtTheRemoval(t *testing.T) {
+	for name, lost := range map[string]bool{"a lost region that is no home": true, "a working region that was once taken over": false} {
+		t.Run(name, func(t *testing.T) {
+			withRecovery(t, func(t *testing.T, w *world, a, b, c *site) {
+				removed, others := c, []*site{a, b}
+				if !lost {
+					removed, others = a, []*site{b, c}
+				}
+				ctx, stop := context.WithCancel(t.Context())
+				defer stop()
+				go func() { _ = removed.fed().WatchRemoval(ctx) }()
+				w.isolate(removed, true)
+				time.Sleep(20 * time.Second) // virtual
+				if !lost {
+					b.takesOver(a, true, "")
+					w.isolate(a, false)
+					w.until(time.Minute, "the return", func() bool { return b.fed().silentFor(a.id)+c.fed().silentFor(a.id) < 2*time.Second })
+				}
+				for _, s := range others {
+					s.succeeds(s.fed().Admin().RemovePeer(ctx, removed.name, record.Writer{}))
+				}
+				w.isolate(removed, false)
+				if got := wait.Until(time.Minute, time.Second, removed.fed().Removed); got != lost {
+					t.Errorf("it gives up its proxies: %t", got)
+				}
+			})
+		})
+	}
+}

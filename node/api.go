@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"iter"
 	"net"
 	"os"
 
 	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/server"
 	"supercluster/federation"
 	"supercluster/internal/base/lifecycle"
@@ -52,6 +54,14 @@ func (a *pendingAPI) forwarded(ctx context.Context, c *federation.ForwardedCall)
 		return nil, ctx.Err()
 	}
 	return a.server.Forwarded(ctx, c)
+}
+
+// proxies lists the proxies of all nodes.
+func (a *pendingAPI) proxies(ctx context.Context) iter.Seq[*pb.Proxy] {
+	if !lifecycle.Await(ctx, a.assembled) {
+		return func(func(*pb.Proxy) bool) {}
+	}
+	return a.server.AllProxies(ctx)
 }
 
 func (a *pendingAPI) assemble(ctx context.Context, cfg server.Config) (err error) {

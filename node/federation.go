@@ -27,7 +27,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 	cfg := federation.Config{
 		Store: e.region, Node: e.config.Node, Addresses: e.federationAddresses, AddressOf: e.federationAddressOf,
 		ProbeAddresses: e.probeAddresses, Probe: e.askProbe(), CanCommit: e.region.CanCommit,
-		View: e.live.View, Rates: proxies.Rates, Forward: api.forwarded, SendOnce: !e.config.Federation.Copies,
+		View: e.live.View, Rates: proxies.Rates, Forward: api.forwarded, Proxies: api.proxies, SendOnce: !e.config.Federation.Copies,
 		LoadFile: filepath.Join(e.config.DataDir, "shares.v1"), FrozenFile: filepath.Join(e.config.DataDir, "frozen.v1"),
 		History: e.region.HistoryID, Founder: e.founds(),
 		Readiness: func(ctx context.Context, tenants []uint32) *pb.RegionReadiness {

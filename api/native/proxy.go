@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -108,6 +109,11 @@ func (api *API) proxies(timeout time.Duration) proxylist.Region {
 	return proxylist.Region{Node: api.cfg.Node, Local: api.cfg.Proxies, Ask: func(ctx context.Context, question []byte, take func(string, []byte) error) {
 		api.askPeersWithin(ctx, timeout, noderpc.Proxies, question, take)
 	}}
+}
+
+// AllProxies lists the proxies of every node that responds. It authorizes nobody.
+func (api *API) AllProxies(ctx context.Context) iter.Seq[*pb.Proxy] {
+	return api.proxies(listTimeout).From(ctx, "")
 }
 
 // allProxies lists the proxies of every node that responds, in the same order on every node.

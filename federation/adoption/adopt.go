@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"iter"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,8 @@ type Config struct {
 	Secrets func() Secrets
 	// Access may be nil.
 	Access func() Access
+	// Proxies lists the proxies that are connected to this region. It may be nil.
+	Proxies func(context.Context) iter.Seq[*pb.Proxy]
 	// TookOver, which may be nil, is called when a takeover has finished.
 	TookOver func()
 }

@@ -21,6 +21,7 @@ const (
 	leaveProbe  = iota // succeed if the region supports the call
 	leaveCheck         // succeed if the caller can be removed
 	leaveRemove        // remove the caller
+	leaveGuests        // list the caller's mesh proxies that are connected there; no principal follows
 )
 
 // Retire works for a short time on moving all homes of this region to another and leaving the federation,
@@ -43,7 +44,14 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 		secrets, err := a.planSecrets(ctx, o, progress)
 		if err == nil && counted != len(secrets.all) { // it reads all records, so it is not repeated in each step
 			remaining, err = a.countRecords(record.Kinds(), secrets.leavesBehind)
-			counted = len(secrets.all)
+			if err == nil {
+				var proxies []*pb.RecordCount
+				proxies, err = a.ownMeshProxies(ctx)
+				remaining = append(remaining, proxies...)
+			}
+			if err == nil {
+				counted = len(secrets.all)
+			}
 		}
 		progress.Remaining = withDependents(o, remaining)
 		if err := cmp.Or(err, a.checkRemaining(o, progress)); err != nil {
@@ -152,7 +160,7 @@ func (a *Adopter) askedToRemove(peer [16]byte) (asked bool, err error) {
 	return asked, err
 }
 
-// AnswerLeave answers the call rpc.Leave. A peer needs no right to end its own membership, but it must not
+// AnswerLeave takes a step of a retirement. A peer needs no right to end its own membership, but it must not
 // take records with it.
 func (a *Adopter) AnswerLeave(ctx context.Context, peer [16]byte, payload []byte) error {
 	if len(payload) == 0 || payload[0] > leaveRemove || len(payload) > 2*maxPrefix {

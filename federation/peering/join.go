@@ -37,8 +37,8 @@ type Admission struct {
 	// Apply handles a verified request that concerns shared tenants, and returns nil and no error for
 	// any other. It may be nil, and must be set before the Admission is used.
 	Apply func(ctx context.Context, doc *pb.Region, m *pb.JoinRequest) (*pb.Roster, error)
-	// TakenOverAt returns when a region was last taken over, or the zero time. It may be nil, and must be set like Apply.
-	TakenOverAt func(region [16]byte) (time.Time, error)
+	// Fates may be nil, and must be set like Apply.
+	Fates Fates
 
 	here  *local.Region
 	peers *Registry

@@ -2,6 +2,8 @@ package peering
 
 import (
 	"context"
+	"encoding/binary"
+	"fmt"
 	"slices"
 	"time"
 
@@ -17,8 +19,30 @@ func (a *Admission) RemovePeer(ctx context.Context, name string, w record.Writer
 	if err != nil {
 		return err
 	}
+	note := binary.BigEndian.AppendUint64(nil, uint64(a.here.Now().UnixNano()))
+	if a.Fates != nil && a.Fates.IsSilent(region) {
+		note = append(note, 1)
+	}
+	if err := a.peers.system(ctx, w, nil, record.TxnOp{Type: record.TxnPut, Key: removalKey(region), Value: note}); err != nil {
+		return err
+	}
 	_, err = a.here.Propose(ctx, record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: region, Removed: true, Writer: w}})
 	return err
+}
+
+// Fates tells the removal of a lost region from that of a working one.
+type Fates interface {
+	// IsSilent reports whether a peer counts as lost.
+	IsSilent(region [16]byte) bool
+	// IsHome reports whether a region is the home of a placement.
+	IsHome(region [16]byte) (bool, error)
+	// TakenOverAt returns when a region was last taken over, or the zero time.
+	TakenOverAt(region [16]byte) (time.Time, error)
+}
+
+// removalKey is the key of the setting with the time of a peer's last removal, followed by a byte if the peer was silent.
+func removalKey(peer [16]byte) record.Key {
+	return record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: fmt.Sprintf("removal/%x", peer)}
 }
 
 // A peer that has removed this region rejects its certificate, and so does one that has lost its data. Only the first
@@ -30,11 +54,11 @@ const askRemovedWithin = 3 * time.Second
 // The responses to rpc.Removed. It is empty for a region that was not removed.
 const (
 	onlyRemoved  byte = 1
-	alsoReplaced byte = 2 // it was taken over too
+	alsoReplaced byte = 2 // the other regions have taken its place
 )
 
-// WasReplacedBy reports whether a peer has removed this region after its takeover or retirement. A removal alone leaves
-// a working region. Each turn asks another of the peer's servers.
+// WasReplacedBy reports whether a peer has removed this region while it was lost, or after its retirement. Any other
+// removal leaves a working region. Each turn asks another of the peer's servers.
 func (a *Admission) WasReplacedBy(ctx context.Context, p *Peer, turn int) bool {
 	addresses := p.Doc.GetAddresses()
 	if len(addresses) == 0 {
@@ -73,19 +97,36 @@ func (a *Admission) answerRemoved(caller [16]byte) (body []byte, err error) {
 	if _, healing := a.peers.HealingSince(); healing {
 		return nil, nil
 	}
+	var note record.Record
 	err = a.here.Read(func(r state.Reader) error {
 		regions, err := state.Regions(r)
-		if slices.ContainsFunc(regions, func(g record.Region) bool { return g.ID == caller && g.Removed }) {
+		if err == nil && slices.ContainsFunc(regions, func(g record.Region) bool { return g.ID == caller && g.Removed }) {
 			body = []byte{onlyRemoved}
+			note, _, err = state.Get(r, removalKey(caller), 0)
 		}
 		return err
 	})
-	if err != nil || body == nil || a.TakenOverAt == nil {
+	if err != nil || body == nil || a.Fates == nil {
 		return body, err
 	}
-	at, err := a.TakenOverAt(caller)
-	if !at.IsZero() {
+	replaced, err := a.isReplaced(caller, note.Value)
+	if replaced {
 		body[0] = alsoReplaced
 	}
 	return body, err
+}
+
+// isReplaced judges a removed region. An earlier release leaves no note, and a healing recovers none.
+func (a *Admission) isReplaced(region [16]byte, note []byte) (bool, error) {
+	const timeBytes = 8
+	if len(note) > timeBytes {
+		home, err := a.Fates.IsHome(region)
+		return !home, err
+	}
+	var removed time.Time
+	if len(note) == timeBytes {
+		removed = time.Unix(0, int64(binary.BigEndian.Uint64(note)))
+	}
+	at, err := a.Fates.TakenOverAt(region)
+	return at.After(removed), err
 }

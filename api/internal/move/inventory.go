@@ -3,6 +3,7 @@ package move
 import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/adoption"
 	"supercluster/internal/global/readiness"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -22,6 +23,9 @@ func newInventory(v *registry.View, caller *access.Principal) *inventory {
 func (i *inventory) Dependents() []*pb.RecordCount { return i.dependents }
 
 func (i *inventory) MayName(n *pb.RecordCount) bool {
+	if n.GetKind() == adoption.KindMeshClient {
+		return i.caller.Allows(core.On(access.VerbList, access.KindProxy, n.GetTenant(), n.GetNamespace(), ""))
+	}
 	kind := record.KindNamed(n.GetKind())
 	return readiness.HasNames(kind) && i.caller.Allows(core.On(access.VerbList, kind, n.GetTenant(), n.GetNamespace(), ""))
 }

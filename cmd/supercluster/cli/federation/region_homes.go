@@ -70,7 +70,7 @@ region. Run the command in the region that retires. All of its peers must be rea
 are handed over to it, and their rotation waits for ` + "`secret resume`" + ` there.
 
 The command lists what would be lost, and then requires --force: services without a healthy instance elsewhere, routes
-that name the region, and records without a copy, such as keys, secrets and certificates. Shared tokens,
+that name the region, its sidecars, and records without a copy, such as keys, secrets and certificates. Shared tokens,
 roles and bindings move to the new home. Everything else stays here, but the other regions stop sending traffic to the
 instances of this region.`,
 		Example: "  supercluster region retire dc1 --to dc2 --dry-run\n  supercluster region retire dc1 --to dc2", Args: cli.Args(1, 1),
@@ -156,9 +156,13 @@ func notePaused(t *cli.Table, p *pb.MoveProgress, home string) {
 	}
 }
 
-// warnOfProxies names the proxies of a retiring region. It omits them if the caller may not list proxies.
+// warnOfProxies names the proxies of a retiring region.
 func warnOfProxies(ctx context.Context, c *cli.Client, p *pb.MoveProgress) {
+	const warning = "proxies that list no other region in --server will receive no further changes; "
 	all, err := c.ListProxies(ctx)
+	if err != nil {
+		p.Warnings = append(p.Warnings, warning+"those connected here could not be listed: "+err.Error())
+	}
 	if err != nil || len(all) == 0 {
 		return
 	}
@@ -166,6 +170,5 @@ func warnOfProxies(ctx context.Context, c *cli.Client, p *pb.MoveProgress) {
 	for _, proxy := range all[:min(len(all), 5)] {
 		named.Names = append(named.Names, proxy.GetId())
 	}
-	p.Warnings = append(p.Warnings, "proxies that list no other region in --server will receive no further changes; connected here"+
-		namesText(named))
+	p.Warnings = append(p.Warnings, warning+"connected here"+namesText(named))
 }

@@ -1,0 +1,85 @@
+package adoption
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
+	"supercluster/federation/rpc"
+	"supercluster/internal/base/fault"
+)
+
+// The other regions stop trusting the workload CA of a region that retires, which cuts its mesh off from theirs. Some of its
+// proxies may be guests of those regions at that moment.
+
+// KindMeshClient is the kind of a RecordCount that lists sidecars, mesh gateways and gRPC processes in the mesh.
+const KindMeshClient = "mesh client"
+
+// meshProxiesOf counts by namespace the proxies of a region that are connected here. A gateway can do without its identity.
+func (a *Adopter) meshProxiesOf(ctx context.Context, region [16]byte) (all []*pb.RecordCount) {
+	if a.cfg.Proxies == nil {
+		return nil
+	}
+	for p := range a.cfg.Proxies(ctx) {
+		own := a.cfg.Here.Identity.RegionID
+		if p.GetGuestFrom() != "" {
+			own, _ = a.cfg.Peers.CurrentOrFormer(p.GetGuestFrom())
+		}
+		if own == region && p.GetIdentity() != "" && p.GetRole() != "edge" {
+			all = addMeshProxies(all, &pb.RecordCount{Tenant: p.GetTenant(), Namespace: p.GetNamespace(), Count: 1, Names: []string{p.GetId()}})
+		}
+	}
+	return all
+}
+
+func addMeshProxies(all []*pb.RecordCount, more *pb.RecordCount) []*pb.RecordCount {
+	at := slices.IndexFunc(all, func(n *pb.RecordCount) bool {
+		return n.GetTenant() == more.GetTenant() && n.GetNamespace() == more.GetNamespace()
+	})
+	if at < 0 {
+		at, all = len(all), append(all, &pb.RecordCount{
+			Tenant: more.GetTenant(), Namespace: more.GetNamespace(), Kind: KindMeshClient,
+			Reason: "the other regions will reject their workload certificates",
+		})
+	}
+	n := all[at]
+	n.Count += more.GetCount()
+	n.Names = append(n.Names, more.GetNames()[:min(len(more.GetNames()), maxNames-len(n.GetNames()))]...)
+	return all
+}
+
+// ownMeshProxies counts the proxies of this region, wherever they are connected.
+func (a *Adopter) ownMeshProxies(ctx context.Context) ([]*pb.RecordCount, error) {
+	peers, _ := a.cfg.Peers.List()
+	guests := make([]pb.MoveProgress, len(peers))
+	err := inParallel(len(peers), func(i int) error {
+		if asked, err := a.askedToRemove(peers[i].ID); err != nil || asked {
+			return err
+		}
+		body, err := a.askPeer(ctx, peers[i].ID, rpc.Leave, []byte{leaveGuests})
+		if fault.Is(err, fault.Invalid) { // release 0.4.0 has no guests
+			return nil
+		} else if err == nil && proto.Unmarshal(body, &guests[i]) != nil {
+			return fault.New(fault.Invalid, "the response of region %s is malformed", a.cfg.Peers.Name(peers[i].ID))
+		}
+		return err
+	})
+	all := a.meshProxiesOf(ctx, a.cfg.Here.Identity.RegionID)
+	for i := range guests {
+		for _, n := range guests[i].GetRemaining() {
+			all = addMeshProxies(all, n)
+		}
+	}
+	return all, err
+}
+
+// AnswerRetiring answers the call rpc.Leave.
+func (a *Adopter) AnswerRetiring(ctx context.Context, peer [16]byte, payload []byte) ([]byte, error) {
+	if len(payload) == 1 && payload[0] == leaveGuests {
+		return local.Encode(&pb.MoveProgress{Remaining: a.meshProxiesOf(ctx, peer)})
+	}
+	return nil, a.AnswerLeave(ctx, peer, payload)
+}
