@@ -65,9 +65,9 @@ func (m *Members) checkPlacements(t *tenant, want map[string]homes, name func(st
 		differs := func(what, key string) error {
 			return fault.New(fault.Conflict, "the home of %s %q in namespace %s/%s is region %q here, but region %q in the federation",
 				what, key, t.name, namespace, name(have.of(key)), name(next.of(key))).
-				WithHint("compare `supercluster placement ls` in both regions, wait for a move to finish or make the placements match, and join again; " +
-					"if this region was taken over and removed, leave its placements alone and use `supercluster region peer invite` " +
-					"and `accept` first, so that it follows the takeover")
+				WithHint("compare `supercluster placement ls` in both regions, wait for a move to finish or make the placements match, " +
+					"and join again; if this region was taken over and removed, leave its placements alone and use " +
+					"`supercluster region peer invite` and `accept` first, so that it follows the takeover")
 		}
 		for _, prefix := range sortedKeys(have) {
 			if len(t.links) > 0 && have[prefix] != next.of(prefix) {
