@@ -9,9 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
-	"supercluster/registry/policy"
 	"supercluster/registry/policy/pattern"
-	"supercluster/xds/naming"
 	"supercluster/xds/wording"
 )
 
@@ -181,22 +179,9 @@ func ScopeWarnings(v *registry.View, r *pb.Route) (all []string) {
 		all = append(all, fmt.Sprintf("no gateway in namespace %q has a listener named %s that serves routes", in.Namespace, listed(unknown)))
 	}
 	for _, host := range r.GetHosts() {
-		service, namespace, _, ok := naming.ParseName(host)
-		if _, exists := v.Service(in.Service(service)); !ok || namespace != in.Namespace || !exists {
-			continue
-		}
-		if len(r.GetListeners()) == 0 && wording.OnlyAtEdges(r) {
+		if _, _, named := serviceNamed(v, in, host); named && len(r.GetListeners()) == 0 && wording.OnlyAtEdges(r) {
 			return append(all, fmt.Sprintf("sidecars and gRPC clients that call %s skip this route, because only edge proxies can match client addresses", host))
 		}
-		if len(wording.Restrictions(r.GetMatch())) > 0 {
-			return append(all, fmt.Sprintf("gRPC clients that call xds:///%s skip this route, because they cannot evaluate host_pattern, clients or except", host))
-		}
-		if wording.ForGRPC(r) && slices.ContainsFunc(r.GetBackends(), func(b *pb.Backend) bool { return b.GetConnection().GetTls() != nil }) {
-			all = append(all, fmt.Sprintf("gRPC clients that call xds:///%s cannot use connection.tls, so they receive only the instances in the mesh for those backends", host))
-		}
-		if wording.ForGRPC(r) && slices.ContainsFunc(r.GetBackends(), policy.ChangesHeaders) {
-			return append(all, fmt.Sprintf("gRPC clients that call xds:///%s ignore the request_headers and response_headers of the backends", host))
-		}
 	}
-	return all
+	return append(all, CallWarnings(v, r)...)
 }

@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/merging"
-	"supercluster/xds/wording"
+	"supercluster/xds/internal/callmatch"
 )
 
 func parsedText[M proto.Message](t *testing.T, m M, text string) M {
@@ -56,8 +56,9 @@ func TestWarnings_OfPrioritiesAndListeners(t *testing.T) {
 func TestConditions_OfSidecarsAndGRPCClients(t *testing.T) {
 	for text, want := range map[string][2]bool{
 		`priority: -1 match {starts_with: "/a"}`: {true, true},
-		`match {host_pattern: "a"}`:              {true, false},
-		`match {except {methods: "GET"}}`:        {true, false},
+		`match {host_pattern: "a"}`:              {true, true},
+		`match {except {methods: "GET"}}`:        {true, true},
+		`match {except {paths: "/a"}}`:           {true, false},
 		`match {clients: "::1"}`:                 {false, false},
 		`match {except {clients: "::1"}}`:        {false, false},
 		`listeners: "a"`:                         {false, false},
@@ -65,7 +66,7 @@ func TestConditions_OfSidecarsAndGRPCClients(t *testing.T) {
 		r := parsedText(t, &pb.Route{Name: "r"}, text)
 		m := &Mesh{namespaces: map[string]*namespace{"default": {hosts: map[string]*hostRules{"*": {routes: wantedRoutes(r)}}}}}
 		h, _ := m.Host(RoleSidecar, "default", "*")
-		if got := [2]bool{len(h.Routes) > 0, wording.ForGRPC(r)}; got != want {
+		if got := [2]bool{len(h.Routes) > 0, callmatch.Used(r)}; got != want {
 			t.Errorf("%s: sidecars and gRPC clients serve it: %v, want %v", text, got, want)
 		}
 	}

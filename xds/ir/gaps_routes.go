@@ -3,15 +3,13 @@ package ir
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/merging"
-	"supercluster/xds/naming"
-	"supercluster/xds/wording"
+	"supercluster/xds/internal/callmatch"
 )
 
 // routeGaps returns the gaps of a route. from is the namespace of the record that is written.
@@ -151,22 +149,15 @@ func overriddenGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
 // whose host is the name that they call.
 func callGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all []gap) {
 	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
-	at := slices.IndexFunc(r.GetHosts(), func(host string) bool {
-		service, namespace, port, ok := naming.ParseName(strings.ToLower(host))
-		if !ok || namespace != in.Namespace {
-			return false
-		}
-		sv, ok := v.Service(in.Service(service))
-		return ok && (port != "" || mayBeGRPC(sv.Definition.GetProtocol()))
-	})
-	if at < 0 || !wording.ForGRPC(r) {
+	host := calledHost(v, r)
+	if host == "" || !callmatch.Used(r) || r.GetService() == "" && len(r.GetBackends()) == 0 {
 		return nil
 	}
 	for _, p := range Guards(v, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.GetName())) {
 		all = append(all, gap{p, fmt.Sprintf("gRPC clients that call xds:///%s use route %q%s without a proxy, and ignore %s",
-			r.GetHosts()[at], r.GetName(), inOther(in, from), Described(p, from))})
+			host, r.GetName(), inOther(in, from), Described(p, from))})
 	}
-	return append(all, callHashGaps(v, r, r.GetHosts()[at], from)...)
+	return append(all, callHashGaps(v, r, host, from)...)
 }
 
 func mayBeGRPC(p pb.Protocol) bool {

@@ -9,8 +9,8 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/policy"
+	"supercluster/xds/internal/callmatch"
 	"supercluster/xds/naming"
-	"supercluster/xds/wording"
 )
 
 // Shapers finds the records that shape what clients get: routes, definitions of services, and the policies for them. It
@@ -86,7 +86,7 @@ func (s *Shapers) Calls(name string, visit func(registry.Ref)) {
 		s.called[in] = map[string][]*pb.Route{}
 		for rv := range s.view.Routes(in.Tenant, in.Namespace) {
 			for _, host := range rv.Route.GetHosts() {
-				if _, callable := s.serviceOf(strings.ToLower(host)); callable && wording.ForGRPC(rv.Route) {
+				if _, callable := s.serviceOf(strings.ToLower(host)); callable && callmatch.Used(rv.Route) {
 					s.called[in][strings.ToLower(host)] = append(s.called[in][strings.ToLower(host)], rv.Route)
 				}
 			}

@@ -5,7 +5,6 @@ import (
 	"math"
 	"net/netip"
 	"slices"
-	"strconv"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
@@ -77,48 +76,6 @@ func inactiveEndpoints(e *ir.Endpoints) []inactive {
 		slices.SortStableFunc(all, func(a, b inactive) int { return cmp.Compare(at[a.Region], at[b.Region]) })
 	}
 	return all
-}
-
-// GRPCEndpoints returns the endpoints of a cluster for gRPC clients, without draining and unhealthy ones. Within a
-// locality these clients ignore the weights of endpoints, but not between localities. So each weight in a zone gets
-// its own locality.
-func GRPCEndpoints(e *ir.Endpoints) (*Resource, error) {
-	a := newAssignment(e.Name)
-	a.tiers(e.Tiers, a.byWeight)
-	return encode(Endpoint, e.Name, a.message())
-}
-
-// plainWeight is the default weight of an instance. Its locality has no sub-zone, so it stays the same when another
-// instance gets a different weight.
-const plainWeight = 100
-
-// byWeight adds one locality for each weight of the endpoints, the heaviest first.
-func (a *assignment) byWeight(l plan.Locality, priority uint32) {
-	endpoints := slices.Clone(l.Endpoints)
-	slices.SortStableFunc(endpoints, func(a, b plan.Endpoint) int { return cmp.Compare(b.InstanceWeight(), a.InstanceWeight()) })
-	for len(endpoints) > 0 {
-		weight, n := endpoints[0].InstanceWeight(), 1
-		for n < len(endpoints) && endpoints[n].InstanceWeight() == weight {
-			n++
-		}
-		part, before := l, len(a.localities)
-		part.Endpoints = endpoints[:n]
-		a.locality(part, priority)
-		for i := 0; len(a.localities) > before && i < len(a.localities[before].LbEndpoints); i++ {
-			a.localities[before].LbEndpoints[i].LoadBalancingWeight.Value = weight // the locality has the share of its region
-		}
-		if len(a.localities) > before && weight != plainWeight {
-			a.localities[before].Locality.SubZone += "weight-" + strconv.FormatUint(uint64(weight), 10)
-		}
-		// With other localities, gRPC does not reuse a plaintext connection to an address that now requires mutual TLS.
-		if len(a.localities) > before && endpoints[0].Mutual {
-			a.localities[before].Locality.SubZone += "+mtls"
-		}
-		if len(a.localities) > before && endpoints[0].Rank > 0 { // some clients refuse a locality that has several priorities
-			a.localities[before].Locality.SubZone += "+backup-" + strconv.Itoa(int(endpoints[0].Rank))
-		}
-		endpoints = endpoints[n:]
-	}
 }
 
 // NoEndpoints returns an explicit empty assignment for a cluster without endpoints.

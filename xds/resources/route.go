@@ -16,7 +16,6 @@ import (
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
-	"supercluster/xds/wording"
 )
 
 const prioritiesName = "envoy.retry_priorities.previous_priorities"
@@ -208,46 +207,4 @@ func withoutRoute(out *routev3.Route, t *pb.Transform) ([]*routev3.Route, error)
 		}
 	}
 	return httpfilters.DirectEntries(out, r)
-}
-
-// GRPCRoutes returns the route configuration for a gRPC client's target, which is the name of a cluster.
-func GRPCRoutes(c ir.Cluster, routes []ir.Route) (*Resource, error) {
-	vh := &routev3.VirtualHost{Name: c.Name, Domains: []string{"*"}}
-	for _, r := range routes {
-		if !wording.ForGRPC(r.Rule) {
-			continue
-		}
-		out, err := callRoute(r, c.Name)
-		if err != nil {
-			return nil, err
-		}
-		vh.Routes = append(vh.Routes, out)
-	}
-	return encode(Route, c.Name, &routev3.RouteConfiguration{Name: c.Name, VirtualHosts: []*routev3.VirtualHost{vh}})
-}
-
-// callRoute returns the entry of a route for gRPC clients. They wait for every cluster, so a backend with a status names
-// the one that they called. Its fault ends each call before that.
-func callRoute(r ir.Route, called string) (out *routev3.Route, err error) {
-	action := &routev3.RouteAction{ClusterSpecifier: &routev3.RouteAction_Cluster{Cluster: r.Target}}
-	out = &routev3.Route{Match: match(r), Action: &routev3.Route_Route{Route: action}}
-	if r.Prefix == "/" && r.Compare == ir.ComparePrefix {
-		out.Match.PathSpecifier = prefix("").GetPathSpecifier()
-	}
-	if len(r.Backends) > 0 {
-		all := &routev3.WeightedCluster{}
-		for _, b := range r.Backends {
-			filters, err := httpfilters.Enabled(b.Policies, true)
-			if err != nil {
-				return nil, err
-			}
-			all.Clusters = append(all.Clusters, &routev3.WeightedCluster_ClusterWeight{
-				Name: cmp.Or(b.Target, called), Weight: wrapperspb.UInt32(b.Weight), TypedPerFilterConfig: filters,
-			})
-		}
-		action.ClusterSpecifier = &routev3.RouteAction_WeightedClusters{WeightedClusters: all}
-	}
-	tryGRPC(action, r)
-	out.TypedPerFilterConfig, err = httpfilters.Enabled(r.Policies, true)
-	return out, err
 }

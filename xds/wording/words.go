@@ -157,8 +157,8 @@ func GoesTo(r *pb.Route) string {
 	return strings.Join(parts, ", ")
 }
 
-// ForGRPC reports whether gRPC clients can have a route: they know neither redirects nor answers of a proxy, and some refuse
-// all routes for one of these. A call has no query.
+// ForGRPC reports whether a route forwards requests, and has no condition on the query, the host or the client and no
+// exception. gRPC clients also receive some other routes.
 func ForGRPC(r *pb.Route) bool {
 	if OnlyAtEdges(r) || len(Restrictions(r.GetMatch())) > 0 {
 		return false

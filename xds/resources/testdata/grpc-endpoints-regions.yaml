@@ -7,7 +7,7 @@ endpoints:
           address: 10.1.0.1
           port_value: 80
     health_status: HEALTHY
-    load_balancing_weight: 100
+    load_balancing_weight: 1
   load_balancing_weight: 100
   locality:
     region: dc1
@@ -19,7 +19,7 @@ endpoints:
           address: 10.2.0.1
           port_value: 80
     health_status: HEALTHY
-    load_balancing_weight: 100
+    load_balancing_weight: 1
   load_balancing_weight: 100
   locality:
     region: dc2

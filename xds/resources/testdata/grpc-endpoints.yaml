@@ -7,7 +7,7 @@ endpoints:
           address: 10.0.0.1
           port_value: 80
     health_status: HEALTHY
-    load_balancing_weight: 100
+    load_balancing_weight: 1
   load_balancing_weight: 100
   locality:
     region: dc1
@@ -32,7 +32,7 @@ endpoints:
           address: 2001:db8::1
           port_value: 80
     health_status: HEALTHY
-    load_balancing_weight: 50
+    load_balancing_weight: 1
   load_balancing_weight: 50
   locality:
     region: dc1
@@ -45,7 +45,7 @@ endpoints:
           address: 10.3.0.1
           port_value: 80
     health_status: HEALTHY
-    load_balancing_weight: 10
+    load_balancing_weight: 1
   load_balancing_weight: 10
   locality:
     region: dc3

@@ -1,0 +1,126 @@
+// Package callmatch decides which conditions of a route a gRPC client can evaluate without a proxy. The translation
+// for these clients and the warnings about it both use the result, so they agree.
+//
+// A call is a POST request without a query. A client can test its path once, and the metadata that the application
+// sets (gRFC A28). It cannot negate a path.
+//
+// All functions are safe for concurrent use.
+package callmatch
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/routing"
+	"supercluster/registry/policy/pattern"
+	"supercluster/xds/urlpath"
+	"supercluster/xds/wording"
+)
+
+const (
+	pathHeader      = ":path"
+	authorityHeader = ":authority"
+	// maxExceptedHeaders bounds the entries of a route, which double with each excepted header.
+	maxExceptedHeaders = 4
+)
+
+// Conditions are what a client tests, apart from the path of the route.
+type Conditions struct {
+	// Path is an expression that replaces the route's prefix `/`, or empty.
+	Path string
+	// Headers, Patterns and ExceptPatterns are the conditions on metadata, by name.
+	Headers, Patterns, ExceptPatterns map[string]string
+	// Unsupported names the fields of the match that a client cannot evaluate.
+	Unsupported []string
+}
+
+// Of returns the conditions of a route, which may be nil.
+func Of(r *pb.Route) (c Conditions) {
+	m := r.GetMatch()
+	visible := func(field string, all map[string]string) map[string]string {
+		kept := map[string]string{}
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			switch {
+			case name == authorityHeader: // see MatchesTarget
+			case name == pathHeader && field == "header_patterns" && matchesEveryPath(r):
+				c.Path = all[name]
+			case isHidden(name), field == "except.header_patterns" && len(kept) == maxExceptedHeaders:
+				c.Unsupported = append(c.Unsupported, field+"."+name)
+			default:
+				kept[name] = all[name]
+			}
+		}
+		return kept
+	}
+	c.Headers = visible("headers", m.GetHeaders())
+	c.Patterns = visible("header_patterns", m.GetHeaderPatterns())
+	c.ExceptPatterns = visible("except.header_patterns", m.GetExcept().GetHeaderPatterns())
+	if len(m.GetExcept().GetPaths()) > 0 {
+		c.Unsupported = append(c.Unsupported, "except.paths")
+	}
+	return c
+}
+
+func matchesEveryPath(r *pb.Route) bool {
+	return r.GetMatch().GetPath() == "" && r.GetMatch().GetRegex() == "" && urlpath.PrefixOf(r) == "/"
+}
+
+// isHidden reports whether a header is missing when a client selects the route. The libraries ignore binary
+// metadata, and add their own headers later.
+func isHidden(name string) bool {
+	return name == pathHeader || name == "user-agent" || name == "te" || strings.HasPrefix(name, "grpc-") || strings.HasSuffix(name, "-bin")
+}
+
+// Possible reports whether a route could match a call in a sidecar.
+func Possible(r *pb.Route) bool {
+	m := r.GetMatch()
+	allowsPost := len(m.GetMethods()) == 0 || slices.Contains(m.GetMethods(), "POST")
+	return allowsPost && !slices.Contains(m.GetExcept().GetMethods(), "POST") &&
+		len(m.GetQuery())+len(m.GetQueryPatterns()) == 0 && !wording.OnlyAtEdges(r)
+}
+
+// Used reports whether clients receive a route. One that refuses requests is used even without its unsupported
+// conditions, so that it refuses more calls rather than fewer.
+func Used(r *pb.Route) bool {
+	return Possible(r) && (Refuses(r) || len(Of(r).Unsupported) == 0)
+}
+
+// Refuses reports whether a route responds to all of its requests with an error.
+func Refuses(r *pb.Route) bool {
+	forwards := func(b *pb.Backend) bool { return b.GetStatus() == 0 && (b.Weight == nil || b.GetWeight() > 0) }
+	return r.GetAnswer().GetStatus() >= 400 || len(r.GetBackends()) > 0 && !slices.ContainsFunc(r.GetBackends(), forwards)
+}
+
+// MatchesTarget evaluates the conditions on the host. They are constant for a channel, whose target is its authority.
+func MatchesTarget(r *pb.Route, target string) bool {
+	m := r.GetMatch()
+	matchesHost := func(regex string) bool { return Matches(pattern.Host(regex), target) }
+	if regex := m.GetHostPattern(); regex != "" && !matchesHost(regex) {
+		return false
+	}
+	if regex, ok := m.GetHeaderPatterns()[authorityHeader]; ok && !Matches(regex, target) {
+		return false
+	}
+	if regex, ok := m.GetExcept().GetHeaderPatterns()[authorityHeader]; ok && Matches(regex, target) {
+		return false
+	}
+	return !slices.ContainsFunc(m.GetExcept().GetHostPatterns(), matchesHost)
+}
+
+// Matches reports whether an expression matches an entire text. An invalid one matches nothing.
+func Matches(regex, text string) bool {
+	re, err := routing.Compile(routing.Whole(regex))
+	return err == nil && re.MatchString(text)
+}
+
+var groupName = regexp.MustCompile(`\(\?P<\w+>`)
+
+// Portable returns an expression that all libraries read alike, for paths and metadata, which are ASCII. Their versions
+// of RE2 differ in Unicode classes and named groups, and Node adds anchors without a group.
+func Portable(regex string) string {
+	compact, _ := pattern.Compact(regex)
+	return "(?:" + groupName.ReplaceAllLiteralString(compact, "(?:") + ")"
+}
