@@ -215,6 +215,11 @@ func TenantFrontends(v *View, tenant string) (all []*FrontendView) {
 	return all
 }
 
+// Frontend returns a frontend by its name.
+func (v *View) Frontend(in NamespaceKey, name string) (*FrontendView, bool) {
+	return findPolicy[*FrontendView](v, record.KindFrontend, in.Tenant, in.Namespace, name)
+}
+
 func frontendKind() Kind {
 	return placedKind[*pb.Frontend]{
 		kind: record.KindFrontend, event: pb.Kind_KIND_FRONTEND, words: Words{"frontend", "frontend", "frontends", nil}, normal: policy.NormalizeFrontend,

@@ -23,6 +23,7 @@ type encoded struct {
 	plain   *encoded            // a listener without logs and traces; nil if it has none
 	host    *hostSource         // what a virtual host was built from; guarded by the lock of the cache
 
+	foreign    string            // of the listener of a callTarget; see ir.Resolution
 	intentions *intention.Policy // see resources.Resource
 	expires    int64             // see resources.Resource
 	// expand is set instead of the bytes of a sidecar's own resource, which is large and rarely sent twice.

@@ -12,6 +12,9 @@ func (tr *tenantResources) retain(t resources.Type, e *entry) {
 	if !tr.retains || t == resources.Endpoint || e.exists || e.retained || proxyless.IsServerName(e.name) {
 		return
 	}
+	if _, _, isTarget := resources.ParseGRPCTargetName(e.name); isTarget { // see callTarget.held
+		return
+	}
 	build := map[resources.Type]func(ir.Cluster) (*resources.Resource, error){
 		resources.Listener: resources.GRPCListener, resources.Cluster: func(c ir.Cluster) (*resources.Resource, error) { return resources.GRPCCluster(c, false) },
 		resources.Route: func(c ir.Cluster) (*resources.Resource, error) {

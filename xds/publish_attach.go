@@ -58,9 +58,15 @@ func (p *publisher) attachToGroup(mesh *ir.Mesh, ks *kindState, c *client) (*aud
 			return nil, err
 		}
 	}
+	if c.sidecarNames {
+		a.targets = &targetHolder{publisher: p, mesh: mesh, kind: ks, namespace: c.namespace.Namespace, keys: map[string]bool{}}
+	}
 	a.release = func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
+		if a.targets != nil {
+			a.targets.release()
+		}
 		p.leaveGroup(ks, g)
 		if name != "" {
 			p.leaveAddress(ks, name)

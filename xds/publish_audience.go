@@ -19,6 +19,7 @@ type audience struct {
 	release func()
 
 	outbound    *outboundGroup // nil unless the client is a transparent sidecar
+	targets     *targetHolder  // nil unless the client has sidecarNames
 	meshGateway *meshGateway   // nil for a client that is none
 }
 

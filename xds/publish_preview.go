@@ -143,6 +143,7 @@ func (q *preview) count(s *session) {
 func (q *preview) visit(s *session, visit func(kind, name string)) {
 	if s.client.role == ir.RoleGRPC {
 		q.visitCalls(s, visit)
+		q.visitTargets(s, visit)
 		return
 	}
 	if s.client.role == ir.RoleMeshGateway { // routes and policies do not apply to it
@@ -360,7 +361,7 @@ func (s *session) publishedHost(name string) *hostSource {
 func (s *session) calls(name string) bool {
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
-	for _, t := range []resources.Type{resources.Listener, resources.Cluster} {
+	for _, t := range []resources.Type{resources.Listener, resources.Route, resources.Cluster} {
 		if e := s.tenant.tables[t].entries[name]; e != nil && s.subscriptions[t].names(e) {
 			return true
 		}

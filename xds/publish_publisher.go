@@ -70,6 +70,7 @@ type kindState struct {
 	sidecars  sidecars
 	outbound  *outboundState
 	proxyless map[registry.ServiceKey]*proxylessService
+	targets   map[string]*callTarget // by resources.GRPCTargetName
 }
 
 // groupKey identifies an audience apart from its listeners.
@@ -241,6 +242,7 @@ func (p *publisher) step(c registry.Changes) {
 			p.stepSidecars(&b, t.mesh, ks, ended, d)
 			p.stepOutbound(&b, t.mesh, ks, ended, []ir.Diff{d})
 			p.stepProxyless(&b, ks, c)
+			p.stepTargetPorts(&b, t.mesh, ks, name, c)
 			p.stats.changed.Add(uint64(p.cache.publish(ks.tenant, b)))
 		}
 		diffs[name] = d
@@ -290,12 +292,8 @@ func (p *publisher) changes(m *ir.Mesh, ks *kindState, d ir.Diff) batch {
 		}
 	}
 	p.endpoints(&b, ks, all)
-	if ks.kind.grpc() {
-		for _, change := range d.Hosts {
-			for _, c := range m.Called(change) {
-				p.put(&b, resources.Route)(resources.GRPCRoutes(c, m.Calls(c)))
-			}
-		}
+	if ks.kind.grpc() && len(d.Hosts) > 0 {
+		p.callRoutes(&b, m, ks, d)
 	}
 	for _, g := range ks.sortedGroups() {
 		for _, c := range d.Hosts {
@@ -386,11 +384,13 @@ func (p *publisher) group(b *batch, ks *kindState, m *ir.Mesh, g *group, c ir.Ho
 	}
 	for _, name := range c.Clusters {
 		in := m.IsMember(g.key.role, g.key.namespace, name)
+		led := in || g.key.role == ir.RoleGRPC && m.IsMember(ir.RoleSidecar, g.key.namespace, name) // a target has the routes of sidecars
 		for _, t := range types {
-			b.members = append(b.members, membership{t, g.wildcards[t], ks.kind.name(name), in})
+			member := in || led && (t == resources.Cluster || t == resources.Endpoint)
+			b.members = append(b.members, membership{t, g.wildcards[t], ks.kind.name(name), member})
 		}
 		if p.isProxyless(ks) {
-			b.members = append(b.members, membership{resources.Endpoint, g.wildcards[resources.Endpoint], proxyless.MutualName(name), in})
+			b.members = append(b.members, membership{resources.Endpoint, g.wildcards[resources.Endpoint], proxyless.MutualName(name), led})
 		}
 	}
 }

@@ -227,6 +227,7 @@ func (q *needs) warnings(s *session) (all []string) {
 	all = append(all, s.rejectionWarnings()...)
 	all = append(all, s.socketWarnings(q.view)...)
 	all = append(all, s.serverWarnings(s.latest.Load())...)
+	all = append(all, s.targetWarnings(s.latest.Load())...)
 	unmet := q.unmet(s)
 	for _, ref := range slices.SortedFunc(maps.Keys(unmet), func(a, b registry.Ref) int { return strings.Compare(a.String(), b.String()) }) {
 		if text := unmet[ref].engine; text != "" {

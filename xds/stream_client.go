@@ -51,6 +51,8 @@ type client struct {
 	asService bool
 	// separateHosts is set for an Envoy that can subscribe to virtual hosts.
 	separateHosts bool
+	// sidecarNames is set for a gRPC client whose targets are resolved in its namespace.
+	sidecarNames bool
 	// reportsLoad is set if its bootstrap says that it sends load reports.
 	reportsLoad bool
 	// statsInterval is the time between its reports of statistics.
@@ -142,7 +144,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 	if c.role == "" && strings.HasPrefix(strings.ToLower(agent), "grpc") {
 		c.role = ir.RoleGRPC
 	}
-	if err := cmp.Or(c.readPaths(n), c.flags.read(n), c.readStats(n), c.readClaim(n), c.readScope(n, limits)); err != nil {
+	if err := cmp.Or(c.readPaths(n), c.flags.read(n), c.readStats(n), c.readClaim(n), c.readScope(n, limits), c.readNames(n)); err != nil {
 		return nil, err
 	}
 	c.asService = c.claim.service != "" && !p.Allows(c.discover(c.namespace.Namespace))

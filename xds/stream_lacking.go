@@ -202,6 +202,8 @@ func (p piece) eachShaper(s *subscriber, shapers *ir.Shapers, visit func(registr
 	case resources.Route:
 		if grpc && proxyless.IsServerName(name) {
 			shapers.Inbound(s.client.namespace.Service(s.client.claim.service), visit)
+		} else if grpc && p.host != nil { // of a callTarget
+			shapers.Routes(p.host.host.Routes, visit)
 		} else if grpc {
 			shapers.Calls(name, visit)
 		}

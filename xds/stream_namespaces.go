@@ -100,8 +100,11 @@ func (sub *subscription) hidden(e *entry) bool {
 	if c == nil || c.filter == nil || sub.typ == resources.Secret || sub.owner.covers(sub.typ, e) {
 		return false // a secret is visible only through a listener or cluster that is
 	}
-	if proxyless.IsServerName(e.name) {
+	if proxyless.IsServerName(e.name) || e.name == resources.GRPCStandIn {
 		return false // see subscribeServer
+	}
+	if e.res != nil && e.res.foreign != "" && sub.hidden(sub.entryNamed(e.res.foreign)) {
+		return true
 	}
 	namespace := c.namespaceOf(sub.typ, e.name)
 	if namespace == c.namespace.Namespace {
@@ -112,6 +115,14 @@ func (sub *subscription) hidden(e *entry) bool {
 	}
 	p := c.filter.current.Load()
 	return p == nil || !p.Allows(c.discover(namespace))
+}
+
+// entryNamed returns the entry of a name, or one that is in no table.
+func (sub *subscription) entryNamed(name string) *entry {
+	if e := sub.owner.tenant.tables[sub.typ].entries[name]; e != nil {
+		return e
+	}
+	return &entry{name: name}
 }
 
 // noteClusters records the clusters of a response that the client gets because of its own routes.
@@ -137,6 +148,9 @@ func (a *audience) isInternalCluster(name string) bool {
 
 // namespaceOf returns the namespace in the name of a resource, or "" if it has none.
 func (c *client) namespaceOf(t resources.Type, name string) string {
+	if namespace, _, ok := resources.ParseGRPCTargetName(name); ok {
+		return namespace
+	}
 	if c.role != ir.RoleGRPC && t != resources.Cluster && t != resources.Endpoint {
 		// Listeners, routes and virtual hosts of Envoy start with ROLE.NAMESPACE.
 		_, rest, _ := strings.Cut(name, ".")

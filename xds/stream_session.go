@@ -167,6 +167,9 @@ func (s *session) unsubscribe(sub *subscription, e *entry) bool {
 
 // handleDelta processes a request of the delta protocol.
 func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.Time) error {
+	if s.client.sidecarNames {
+		return fault.Field(claimField(resources.MetadataNames), "requires the state-of-the-world protocol")
+	}
 	s.refreshPrincipal()
 	defer s.judge()
 	s.mu.Lock()
@@ -283,6 +286,12 @@ func (s *session) handleUnknownType(req *discoveryv3.DeltaDiscoveryRequest) erro
 // handleSotW processes a request of the state-of-the-world protocol.
 func (s *session) handleSotW(req *sotwRequest, now time.Time) error {
 	s.refreshPrincipal()
+	if s.client.sidecarNames && req.typeURL == resources.Listener.URL() && req.names != nil {
+		if err := s.addTargets(req); err != nil {
+			return err
+		}
+		defer s.releaseTargets()
+	}
 	defer s.judge()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -61,3 +61,28 @@ func TestRouteWarnings_ConnectionTLS(t *testing.T) {
 		}
 	}
 }
+
+func TestRouteWarnings_GRPCClients(t *testing.T) {
+	const hidden = `match {headers {key: "user-agent" value: "a"}}`
+	for text, want := range map[string]string{
+		`hosts: "pay" service: "pay" match {methods: "POST" host_pattern: "pay"}`: "",
+		`hosts: "pay" answer {status: 403}`:                                       "",
+		`hosts: "pay" service: "pay" ` + hidden:                                   "skip this route, because they cannot evaluate headers.user-agent",
+		`hosts: "pay" answer {status: 403} ` + hidden:                             "may refuse more of their calls",
+		`hosts: "pay" backends {status: 403} match {except {paths: "/a"}}`:        "cannot evaluate except.paths, so",
+		`hosts: "pay" redirect {host: "a.example"}`:                               "fail with UNKNOWN",
+		`hosts: "pay" redirect {host: "a.example"} match {methods: "GET"}`:        "",
+		`hosts: "alias" service: "pay" rewrite {host: "a"}`:                       "xds:///alias ignore the rewrite",
+		`hosts: "alias" service: "site" rewrite {host: "a"}`:                      "",
+	} {
+		route := parsedResource(t, `route {name: "r" `+text+`}`)
+		v, _, err := memregion.New(t).View().With([]*pb.Resource{parsedResource(t, `service {name: "pay" protocol: PROTOCOL_GRPC}`), route})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := strings.Join((&API{}).warningsOf(t.Context(), v, route), "\n")
+		if !strings.Contains(got, want) || want == "" && strings.Contains(got, "gRPC") {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}

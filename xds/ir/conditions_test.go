@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/xds/merging"
 	"supercluster/xds/internal/callmatch"
+	"supercluster/xds/merging"
 )
 
 func parsedText[M proto.Message](t *testing.T, m M, text string) M {

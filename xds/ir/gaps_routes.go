@@ -8,8 +8,8 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/policy"
-	"supercluster/xds/merging"
 	"supercluster/xds/internal/callmatch"
+	"supercluster/xds/merging"
 )
 
 // routeGaps returns the gaps of a route. from is the namespace of the record that is written.

@@ -85,6 +85,7 @@ func GRPCBootstrap(o GRPCBootstrapOptions) ([]byte, error) {
 		servers = append(servers, server)
 	}
 	metadata := p.metadata(ir.RoleGRPC)
+	metadata[MetadataNames] = NamesOfSidecar
 	if o.Failover {
 		metadata[MetadataFailover] = "true"
 	}

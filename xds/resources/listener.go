@@ -143,20 +143,7 @@ func http1Options() *corev3.Http1ProtocolOptions {
 }
 
 // GRPCListener returns the listener that a gRPC client requests for its target.
-func GRPCListener(c ir.Cluster) (*Resource, error) {
-	manager, err := managerFor("", c.Name)
-	if err != nil {
-		return nil, err
-	}
-	api, err := envoyconf.Pack(manager)
-	if err != nil {
-		return nil, err
-	}
-	return encode(Listener, c.Name, &listenerv3.Listener{
-		Name:        c.Name,
-		ApiListener: &listenerv3.ApiListener{ApiListener: api},
-	})
-}
+func GRPCListener(c ir.Cluster) (*Resource, error) { return GRPCTargetListener(c.Name, c.Name) }
 
 // managerFor returns the common part of all connection managers; stats is empty for gRPC clients.
 func managerFor(stats, route string) (*hcmv3.HttpConnectionManager, error) {

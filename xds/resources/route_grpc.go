@@ -41,6 +41,9 @@ func (t callTable) encode(name string, routes []ir.Route) (*Resource, error) {
 		if err != nil {
 			return nil, err
 		}
+		if r.MatchesAll() { // clients would wait for the clusters of later entries
+			reversed = nil
+		}
 		exempt := exemptions(r.Rule.GetMatch().GetExcept().GetPaths(), reversed)
 		for _, m := range slices.Backward(callMatches(r)) {
 			reversed = append(reversed, withMatch(shared, m))
@@ -144,7 +147,9 @@ func metadataMatchers(c callmatch.Conditions) [][]*routev3.HeaderMatcher {
 		return envoyconf.Header(name, envoyconf.Pattern(callmatch.Portable(regex)))
 	}
 	var required []*routev3.HeaderMatcher
-	envoyconf.EachSorted(c.Headers, func(name, value string) { required = append(required, envoyconf.Header(name, envoyconf.Exactly(value))) })
+	envoyconf.EachSorted(c.Headers, func(name, value string) {
+		required = append(required, envoyconf.Header(name, envoyconf.Exactly(value)))
+	})
 	envoyconf.EachSorted(c.Patterns, func(name, regex string) { required = append(required, matching(name, regex)) })
 	all := [][]*routev3.HeaderMatcher{required}
 	envoyconf.EachSorted(c.ExceptPatterns, func(name, regex string) {

@@ -1,0 +1,132 @@
+package ir
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"supercluster/internal/mesh/addressing"
+	"supercluster/registry"
+	"supercluster/xds/naming"
+)
+
+// Resolution is what the target of a gRPC client leads to. Without Routes and Foreign, it leads nowhere.
+type Resolution struct {
+	// Routes are those that the sidecars of the client's namespace have for the name. It may be empty, but not nil.
+	Routes []Route
+	// Foreign is a cluster outside that namespace, whose own routes apply instead; see Calls.
+	Foreign string
+	// Service is the name of the service whose port numbers the result may depend on, in any namespace.
+	Service string
+}
+
+// Same reports whether two resolutions lead to the same.
+func (r Resolution) Same(o Resolution) bool {
+	return r.Foreign == o.Foreign && (r.Routes == nil) == (o.Routes == nil) && slices.EqualFunc(r.Routes, o.Routes, Route.Same)
+}
+
+// MatchesAll reports whether a route matches every request, so that later routes get none.
+func (r Route) MatchesAll() bool { return r.everything() }
+
+// Resolve looks up the target of a gRPC client: among the services and route hosts of its namespace, then among the
+// services of other namespaces, and last among its wildcard hosts.
+func (m *Mesh) Resolve(v *registry.View, namespace, target string) (r Resolution) {
+	host, number := PlainHost(target), uint64(0)
+	if _, port, err := net.SplitHostPort(target); err == nil {
+		if number, err = strconv.ParseUint(port, 10, 16); err != nil {
+			return r
+		}
+		r.Service, _, _ = strings.Cut(host, ".")
+	}
+	own, isOwn := m.clusterNamed(v, namespace, host, uint16(number))
+	byName, _ := m.clusterAt(namespace, host)
+	otherPort := isOwn && byName.Name != "" && byName.Name != own.Name
+	if ns := m.namespaces[namespace]; ns != nil && ns.hosts[host] != nil && !otherPort {
+		h, _ := m.Host(RoleSidecar, namespace, host)
+		if r.Routes = append([]Route{}, h.Routes...); isOwn && !coverAll(r.Routes) {
+			r.Routes = append(r.Routes, ToCluster(own))
+		}
+		return r
+	}
+	switch {
+	case isOwn && byName.Name == own.Name:
+		r.Routes = []Route{ToCluster(own)}
+	case isOwn: // as in a transparent sidecar, where DNS resolves the name
+		h, _, _ := m.HostByAddress(namespace, own.Name)
+		r.Routes = h.Routes
+	default:
+		if r.Foreign = m.foreignCluster(v, host, uint16(number)); r.Foreign == "" {
+			r.Routes = m.wildcardRoutes(namespace, host)
+		}
+	}
+	return r
+}
+
+// clusterNamed returns the cluster of a namespace that a host and a port number name. Besides the names of sidecars,
+// it accepts those of Kubernetes, where a frontend may be a second name of a service.
+func (m *Mesh) clusterNamed(v *registry.View, namespace, host string, number uint16) (Cluster, bool) {
+	c, found := m.clusterAt(namespace, host)
+	service, rest, _ := strings.Cut(host, ".")
+	if c.Port != "" || !found && rest != "" && rest != namespace && !inKubernetes(rest, namespace) {
+		return c, found
+	}
+	if f, ok := v.Frontend(registry.NamespaceOf(m.tenant, namespace), service); ok {
+		if behind := cmp.Or(f.Message.GetService(), service); !found || behind == service {
+			service = behind
+			for _, p := range f.Message.GetPorts() {
+				if p.GetPort() == uint32(number) {
+					c, found = m.clusters[naming.Name(service, namespace, p.GetName())]
+					return c, found
+				}
+			}
+		}
+	}
+	c, found = m.clusters[naming.Name(service, namespace, m.portNumbered(v, namespace, service, number))]
+	return c, found && !strings.Contains(service, "@")
+}
+
+// inKubernetes reports whether a domain is NAMESPACE.svc, with any cluster domain.
+func inKubernetes(domain, namespace string) bool {
+	return strings.HasPrefix(domain+".", namespace+".svc.")
+}
+
+// portNumbered returns the name of a service's port with a number. Other numbers mean the default port.
+func (m *Mesh) portNumbered(v *registry.View, namespace, service string, number uint16) string {
+	if sv, ok := v.Service(m.service(namespace, service)); ok && number != 0 {
+		for _, d := range addressing.Virtual(v, sv) {
+			if d.Port == number {
+				return d.PortName
+			}
+		}
+	}
+	return ""
+}
+
+// foreignCluster returns the cluster that a host names for the clients of any namespace, or "".
+func (m *Mesh) foreignCluster(v *registry.View, host string, number uint16) string {
+	labels := strings.Split(host, ".")
+	for _, namespace := range append(labels[1:min(3, len(labels))], registry.DefaultNamespace) {
+		if c, ok := m.clusterNamed(v, namespace, host, number); ok {
+			return c.Name
+		}
+	}
+	return m.clusters[host].Name // the cluster of one region
+}
+
+// wildcardRoutes returns the routes of the wildcard host that covers a name, unless that could be the name of a service.
+func (m *Mesh) wildcardRoutes(namespace, host string) []Route {
+	ns := m.namespaces[namespace]
+	_, domain, _ := strings.Cut(host, ".")
+	if ns == nil || m.isReserved(host) || slices.ContainsFunc(m.namespaceNames, func(name string) bool { return inKubernetes(domain, name) }) {
+		return nil
+	}
+	for _, wide := range hostsFor(host)[1:] {
+		if ns.hosts[wide] != nil {
+			h, _ := m.Host(RoleSidecar, namespace, wide)
+			return append([]Route{}, h.Routes...)
+		}
+	}
+	return nil
+}

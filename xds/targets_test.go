@@ -1,0 +1,200 @@
+package xds
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+// connectCaller connects a gRPC client with a new bootstrap, or with one of release 0.4.0.
+func (b *bench) connectCaller(namespace string, isNew bool) *driver {
+	n := testxds.Node(ir.RoleGRPC)
+	n.Metadata.Fields[resources.MetadataNamespace] = structpb.NewStringValue(namespace)
+	if isNew {
+		n.Metadata.Fields[resources.MetadataNames] = structpb.NewStringValue(resources.NamesOfSidecar)
+	}
+	return b.connectNode(n, false)
+}
+
+// leadsTo subscribes to a target anew, and returns the clusters of its routes. It is empty if the client would wait.
+func (d *driver) leadsTo(t *testing.T, target string) string {
+	t.Helper()
+	fetch := func(typ resources.Type, name string) (m proto.Message) {
+		d.settle()
+		d.want(typ, name, "nothing")
+		d.want(typ, "nothing")
+		d.settle()
+		d.want(typ, name)
+		for a := d.next(); a != nil; a = d.next() {
+			if d.ack(a.typ); a.typ == typ {
+				m = a.bodies[name]
+			}
+		}
+		return m
+	}
+	listener, ok := fetch(lds, target).(*listenerv3.Listener)
+	if !ok {
+		return ""
+	}
+	manager := &hcmv3.HttpConnectionManager{}
+	if err := listener.GetApiListener().GetApiListener().UnmarshalTo(manager); err != nil {
+		t.Fatal(err)
+	}
+	routes, _ := fetch(rds, manager.GetRds().GetRouteConfigName()).(*routev3.RouteConfiguration)
+	return clustersOf(routes)
+}
+
+func clustersOf(routes *routev3.RouteConfiguration) string {
+	var all []string
+	for _, host := range routes.GetVirtualHosts() {
+		for _, r := range host.GetRoutes() {
+			all = append(all, r.GetRoute().GetCluster())
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+// update publishes, and returns the clusters in the routes that the client receives.
+func (d *driver) update() (clusters string) {
+	d.publish()
+	for a := d.next(); a != nil; a = d.next() {
+		if d.ack(a.typ); a.typ == rds {
+			clusters = clustersOf(a.bodies[a.names[0]].(*routev3.RouteConfiguration))
+		}
+	}
+	return clusters
+}
+
+func TestTargets_OlderBootstrapsKeepTheirMeaning(t *testing.T) {
+	r, b := twoNamespaces(t)
+	r.Register(t, "db", 3)
+	r.Routing(t, "all", &pb.Route{Namespace: "other", Hosts: []string{"*"}, Service: "vault"})
+	b.publish()
+	for _, tt := range []struct {
+		isNew                 bool
+		target, want, warning string
+	}{
+		{false, "db", "db", "xds:///db is ambiguous"},
+		{false, "db.other", "db.other", ""},
+		{false, "web", "web", ""},
+		{false, "db:80", "", ""},
+		{true, "db", "db.other", ""},
+		{true, "DB.default:80", "db", ""},
+		{true, "web", "web", "xds:///web leads to namespace default"},
+		{true, "shop.example", "vault.other", ""},
+		{true, "later", "", ""}, // the host `*` does not take the names of services
+		{true, "later.other.svc.cluster.local", "", ""},
+		{true, "db:http", "", ""},
+	} {
+		d := b.connectCaller("other", tt.isNew)
+		got, warning := d.leadsTo(t, tt.target), strings.Join(d.s.targetWarnings(r.View()), "")
+		if got != tt.want || !strings.HasPrefix(warning, tt.warning) || tt.warning == "" && warning != "" {
+			t.Errorf("%+v: leads to %q, with the warning %q", tt, got, warning)
+		}
+		d.disconnect()
+	}
+	ks := b.pub.tenants["default"].kinds[grpcClients]
+	for name := range ks.tenant.tables[rds].entries {
+		if _, _, isTarget := resources.ParseGRPCTargetName(name); isTarget || len(ks.targets) > 0 {
+			t.Errorf("%s and %d targets remain without clients", name, len(ks.targets))
+		}
+	}
+}
+
+func TestTargets_OtherNamespacesAreHidden(t *testing.T) {
+	_, b := twoNamespaces(t)
+	b.connectCaller("other", true).leadsTo(t, "db")
+	narrow, wide := testxds.ProxyToken("default"), testxds.ProxyToken("default", "other")
+	for p, visible := range map[*access.Principal]bool{&narrow: false, &wide: true} {
+		key := resources.GRPCTargetName("other", "db")
+		got := slices.Concat(
+			b.connectCaller("default", true).withToken(p).received(lds, "db.other:80"),
+			b.connectCaller("default", false).withToken(p).received(lds, key),
+			b.connectCaller("default", true).withToken(p).received(rds, key, resources.GRPCTargetName("default", "db.other:80")))
+		if visible && len(got) != 3 || !visible && len(got) > 0 {
+			t.Errorf("with permission %t, the client gets %v", visible, got)
+		}
+	}
+	own := testxds.ProxyToken("other")
+	if got := b.connectCaller("other", true).withToken(&own).received(cds, resources.GRPCStandIn); len(got) != 1 {
+		t.Errorf("the client gets %v instead of the cluster for refused calls", got)
+	}
+}
+
+func TestTargets_FollowChanges(t *testing.T) {
+	r, b := twoNamespaces(t)
+	d := b.connectCaller("default", true)
+	expect := func(want string) {
+		t.Helper()
+		if got := d.update(); got != want {
+			t.Errorf("the routes lead to %q, want %q", got, want)
+		}
+	}
+	d.leadsTo(t, "web:7001")
+	r.Define(t, &pb.Service{Name: "web", Ports: []*pb.Port{{Name: "admin", Port: 7000}}})
+	expect("")
+	r.Define(t, &pb.Service{Name: "web", Ports: []*pb.Port{{Name: "admin", Port: 7001}}})
+	expect("web.default.admin")
+	r.Resource(t, `frontend {name: "web" addresses: "10.96.0.1" ports {port: 7001}}`)
+	expect("web")
+
+	r.Register(t, "api", 3)
+	r.Route(t, "alias", "alias", "/", "api")
+	b.publish()
+	d.leadsTo(t, "alias")
+	if got := b.applied([]*driver{d}, "route alias"); got != "1/1" {
+		t.Errorf("the route is applied by %s", got)
+	}
+	changed := &pb.Resource{Value: &pb.Resource_Route{Route: &pb.Route{Name: "alias", Hosts: []string{"alias"}, Service: "web"}}}
+	if got := b.previewed([]*driver{d}, changed); got != "1 grpc: service alias" {
+		t.Errorf("the preview is %q", got)
+	}
+	r.DeleteRoute(t, "alias")
+	expect(resources.GRPCStandIn)
+
+	d.leadsTo(t, "api")
+	r.Deregister(t, "api", 3)
+	expect("") // calls that wait for the cluster continue when it returns
+}
+
+// A client that comes from another server keeps a target that this one cannot resolve yet.
+func TestTargets_SurviveAMove(t *testing.T) {
+	r, b := twoNamespaces(t)
+	d := b.connectCaller("default", true)
+	d.names[lds] = []string{"later"}
+	d.sotw(&discoveryv3.DiscoveryRequest{TypeUrl: lds.URL(), ResourceNames: d.names[lds], VersionInfo: "1"})
+	if got := d.received(lds); !slices.Equal(got, d.names[lds]) {
+		t.Errorf("the listeners are %v", got)
+	}
+	d.received(rds, resources.GRPCTargetName(registry.DefaultNamespace, "later"))
+	r.Register(t, "later", 3)
+	if got := d.update(); got != "later" {
+		t.Errorf("the routes lead to %q", got)
+	}
+}
+
+func TestTargets_AreBounded(t *testing.T) {
+	_, b := twoNamespaces(t)
+	req := &discoveryv3.DiscoveryRequest{TypeUrl: lds.URL()}
+	for n := range maxTargets + 1 {
+		req.ResourceNames = append(req.ResourceNames, fmt.Sprint("web:", n))
+	}
+	if err := b.connectCaller("default", true).trySotW(req); err == nil {
+		t.Error("the request is accepted")
+	}
+}
