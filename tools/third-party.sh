@@ -64,7 +64,7 @@ copy_jars() {
 
 install() {
 	install_consul
-	install_java ecwid &
+	(install_java ecwid && install_java grpc-xds) &
 	local java=$!
 	once Prometheus micromamba create -y -q -p "$to/prometheus" --override-channels -c conda-forge prometheus=2.34.0
 	install_servers

@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/clients/raw"
@@ -177,7 +180,8 @@ func runClient(ctx context.Context, t *testing.T, command []string, bootstrap st
 	}
 }
 
-// backend is a gRPC server that answers every call with its id.
+// backend is a gRPC server that answers calls with its id. /t.Flaky/C succeeds only as a retry, and /t.Slow/C outlasts a
+// short deadline.
 func backend(t *testing.T, id string) uint32 {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -188,6 +192,17 @@ func backend(t *testing.T, id string) uint32 {
 		var request []byte
 		if err := stream.RecvMsg(&request); err != nil {
 			return err
+		}
+		ctx := stream.Context()
+		switch method, _ := grpc.Method(ctx); {
+		case method == "/t.Flaky/C" && len(metadata.ValueFromIncomingContext(ctx, "grpc-previous-rpc-attempts")) == 0:
+			return status.Error(codes.Unavailable, "try again")
+		case method == "/t.Slow/C":
+			deadline, _ := ctx.Deadline()
+			if time.Until(deadline) < time.Second { // the route has set it
+				<-ctx.Done()
+				return status.FromContextError(ctx.Err()).Err()
+			}
 		}
 		answer := []byte(id)
 		return stream.SendMsg(&answer)
