@@ -146,7 +146,8 @@ func (p *publisher) buildTarget(b *batch, t *callTarget) {
 func (t *callTarget) routes() []ir.Route {
 	routes := t.resolved.Routes
 	if n := len(routes); n > 0 && routes[n-1].MatchesAll() {
-		if t.direct = ""; routes[n-1].Rule == nil {
+		t.direct = ""
+		if routes[n-1].Rule == nil {
 			t.direct = routes[n-1].Cluster
 		}
 		return routes

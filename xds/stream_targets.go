@@ -62,7 +62,8 @@ func (s *session) namedListeners() map[string]string {
 	defer s.cache.mu.RUnlock()
 	all, sub := map[string]string{}, &s.subscriptions[resources.Listener]
 	sub.eachNamed(func(e *entry) {
-		if all[e.name] = ""; e.res != nil && !sub.hidden(e) {
+		all[e.name] = ""
+		if e.res != nil && !sub.hidden(e) {
 			all[e.name] = e.res.foreign
 		}
 	})

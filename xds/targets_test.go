@@ -41,7 +41,8 @@ func (d *driver) leadsTo(t *testing.T, target string) string {
 		d.settle()
 		d.want(typ, name)
 		for a := d.next(); a != nil; a = d.next() {
-			if d.ack(a.typ); a.typ == typ {
+			d.ack(a.typ)
+			if a.typ == typ {
 				m = a.bodies[name]
 			}
 		}
@@ -73,7 +74,8 @@ func clustersOf(routes *routev3.RouteConfiguration) string {
 func (d *driver) update() (clusters string) {
 	d.publish()
 	for a := d.next(); a != nil; a = d.next() {
-		if d.ack(a.typ); a.typ == rds {
+		d.ack(a.typ)
+		if a.typ == rds {
 			clusters = clustersOf(a.bodies[a.names[0]].(*routev3.RouteConfiguration))
 		}
 	}

@@ -94,8 +94,7 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 			resp.Route = out
 			resp.Settings = settings(v.View, ir.TargetsOf(ns, m.Rule, by...), m.Rule, out.GetRecord(), v.Placed)
 			resp.Warnings = append(resp.Warnings, ir.OverlapsOf([]*pb.Route{m.Rule}, served).Warnings(m.Rule, targetsIn(v.View, ns))...)
-			resp.Warnings = append(resp.Warnings, ir.CallWarnings(v.View, m.Rule)...)
-			resp.Warnings = append(resp.Warnings, rolloutWarnings(v.View, ir.TargetsOf(ns, m.Rule, by...))...)
+			resp.Warnings = slices.Concat(resp.Warnings, ir.CallWarnings(v.View, m.Rule), rolloutWarnings(v.View, ir.TargetsOf(ns, m.Rule, by...)))
 		case n <= maxOthers:
 			resp.Others = append(resp.Others, out)
 		}

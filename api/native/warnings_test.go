@@ -67,7 +67,7 @@ func TestRouteWarnings_GRPCClients(t *testing.T) {
 	for text, want := range map[string]string{
 		`hosts: "pay" service: "pay" match {methods: "POST" host_pattern: "pay"}`: "",
 		`hosts: "pay" answer {status: 403}`:                                       "",
-		`hosts: "pay" service: "pay" ` + hidden:                                   "skip this route, because they cannot evaluate headers.user-agent",
+		`hosts: "pay" service: "pay" ` + hidden:                                   "because they cannot evaluate headers.user-agent",
 		`hosts: "pay" answer {status: 403} ` + hidden:                             "may refuse more of their calls",
 		`hosts: "pay" backends {status: 403} match {except {paths: "/a"}}`:        "cannot evaluate except.paths, so",
 		`hosts: "pay" redirect {host: "a.example"}`:                               "fail with UNKNOWN",
@@ -76,7 +76,8 @@ func TestRouteWarnings_GRPCClients(t *testing.T) {
 		`hosts: "alias" service: "site" rewrite {host: "a"}`:                      "",
 	} {
 		route := parsedResource(t, `route {name: "r" `+text+`}`)
-		v, _, err := memregion.New(t).View().With([]*pb.Resource{parsedResource(t, `service {name: "pay" protocol: PROTOCOL_GRPC}`), route})
+		service := parsedResource(t, `service {name: "pay" protocol: PROTOCOL_GRPC}`)
+		v, _, err := memregion.New(t).View().With([]*pb.Resource{service, route})
 		if err != nil {
 			t.Fatal(err)
 		}

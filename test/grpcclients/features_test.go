@@ -27,7 +27,9 @@ var features = []feature{
 	{name: "port numbers and Kubernetes names", direct: true, calls: map[string]any{
 		"ports:7001 /a.B/C": "admin", "ports:7002 /a.B/C": "main", "web.staging.svc /a.B/C": "web1", "second.staging.svc:81 /a.B/C": "admin",
 		"web.default.svc.cluster.local:80 /a.B/C": "prod1", "second:80 /a.B/C": "main",
-	}, resources: []string{`frontend {name: "second" service: "ports" addresses: "10.96.0.9" ports {port: 80} ports {port: 81 name: "admin"}}`}},
+	}, resources: []string{
+		`frontend {name: "second" service: "ports" addresses: "10.96.0.9" ports {port: 80} ports {port: 81 name: "admin"}}`,
+	}},
 	{name: "hosts of routes", calls: map[string]any{
 		"alias /a.B/C": "next1", "alias /x.Y/Z": "Unimplemented", "a.shop.example /a.B/C": "next1",
 		"b.shop.example /a.B/C": "next1", "b.shop.example /x.Y/Z": "web1",
@@ -71,7 +73,8 @@ var features = []feature{
 	{name: "backends", calls: map[string]any{
 		"split /a.B/C": shares{"web1": 0.5, "Unauthenticated": 0.25, "Unavailable": 0.25}, "split /b.Missing/C": "Unavailable",
 	}, resources: []string{
-		`route {name: "split" hosts: "split" backends [{service: "web" weight: 2}, {status: 401}, {service: "later"}, {service: "next" weight: 0}]}`,
+		`route {name: "split" hosts: "split"
+			backends [{service: "web" weight: 2}, {status: 401}, {service: "later"}, {service: "next" weight: 0}]}`,
 		`route {name: "missing" hosts: "split" prefix: "/b.Missing/" service: "later"}`,
 	}},
 	{name: "weights of instances", calls: map[string]any{"weighted /a.B/C": shares{"w1": 0.6, "w2": 0.2, "w3": 0.2}}},
@@ -84,7 +87,8 @@ var features = []feature{
 	{name: "retries and timeouts", direct: true, calls: map[string]any{
 		"tries /t.Flaky/C": "web1", "web /t.Flaky/C": "Unavailable", "slow /t.Slow/C": "DeadlineExceeded",
 	}, resources: []string{
-		`route {name: "tries" hosts: "tries" service: "web"}`, `route {name: "slow" hosts: "slow" service: "web" timeouts {total {nanos: 50000000}}}`,
+		`route {name: "tries" hosts: "tries" service: "web"}`,
+		`route {name: "slow" hosts: "slow" service: "web" timeouts {total {nanos: 50000000}}}`,
 		`resilience {name: "tries" target {kind: ROUTE name: "tries"} retry {on: RETRY_ON_UNAVAILABLE}}`,
 	}},
 }
@@ -101,7 +105,8 @@ func testFeatures(t *testing.T, languages ...string) {
 	m.serve("staging", "weighted", "w", 300, 100, 100)
 	m.serve("staging", "hashed", "h", 300, 100, 100)
 	m.put(`service {name: "ports" protocol: PROTOCOL_GRPC ports {name: "admin" port: 7001 protocol: PROTOCOL_GRPC}}`)
-	m.add(&pb.Instance{Namespace: "staging", Service: "ports", Id: "1", Port: backend(t, "main"), Ports: map[string]uint32{"admin": backend(t, "admin")}})
+	named := map[string]uint32{"admin": backend(t, "admin")}
+	m.add(&pb.Instance{Namespace: "staging", Service: "ports", Id: "1", Port: backend(t, "main"), Ports: named})
 	for _, f := range features {
 		for _, text := range f.resources {
 			m.put("%s", text)

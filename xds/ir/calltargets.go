@@ -2,7 +2,6 @@ package ir
 
 import (
 	"cmp"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,8 +33,9 @@ func (r Route) MatchesAll() bool { return r.everything() }
 // services of other namespaces, and last among its wildcard hosts.
 func (m *Mesh) Resolve(v *registry.View, namespace, target string) (r Resolution) {
 	host, number := PlainHost(target), uint64(0)
-	if _, port, err := net.SplitHostPort(target); err == nil {
-		if number, err = strconv.ParseUint(port, 10, 16); err != nil {
+	if at := strings.LastIndexByte(target, ':'); at > strings.LastIndexByte(target, ']') {
+		var err error
+		if number, err = strconv.ParseUint(target[at+1:], 10, 16); err != nil {
 			return r
 		}
 		r.Service, _, _ = strings.Cut(host, ".")

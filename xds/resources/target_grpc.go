@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"slices"
 	"strings"
 
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
@@ -52,5 +53,6 @@ func GRPCTargetListener(target, routes string) (*Resource, error) {
 // GRPCTargetRoutes returns the route configuration for a target. Calls without a route get status 404, as in a sidecar.
 func GRPCTargetRoutes(namespace, target string, routes []ir.Route) (*Resource, error) {
 	unmatched := ir.Route{Prefix: "/", Rule: &pb.Route{Answer: &pb.Answer{Status: 404}}}
-	return callTable{target: target, standIn: GRPCStandIn}.encode(GRPCTargetName(namespace, target), append(routes[:len(routes):len(routes)], unmatched))
+	table := callTable{target: target, standIn: GRPCStandIn}
+	return table.encode(GRPCTargetName(namespace, target), append(slices.Clip(routes), unmatched))
 }
