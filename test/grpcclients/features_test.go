@@ -78,7 +78,7 @@ var features = []feature{
 		`route {name: "missing" hosts: "split" prefix: "/b.Missing/" service: "later"}`,
 	}},
 	{name: "weights of instances", calls: map[string]any{"weighted /a.B/C": shares{"w1": 0.6, "w2": 0.2, "w3": 0.2}}},
-	{name: "hash", calls: map[string]any{"hashed /a.B/C x-user=u#": shares{"h1": 0.6, "h2": 0.2, "h3": 0.2}}, resources: []string{
+	{name: "hash", calls: map[string]any{"hashed /a.B/C x-user=u#": shares{"h1": 0.71, "h2": 0.14, "h3": 0.14}}, resources: []string{
 		`resilience {name: "hashed" target {kind: SERVICE name: "hashed"} balance {hash {header: "x-user"}}}`,
 	}},
 	{name: "fault", calls: map[string]any{"fault /a.B/C": shares{"web1": 0.5, "Internal": 0.5}}, resources: []string{
@@ -103,7 +103,7 @@ func testFeatures(t *testing.T, languages ...string) {
 	m.serve("staging", "web", "web", 100)
 	m.serve("staging", "next", "next", 100)
 	m.serve("staging", "weighted", "w", 300, 100, 100)
-	m.serve("staging", "hashed", "h", 300, 100, 100)
+	m.serve("staging", "hashed", "h", 500, 100, 100)
 	m.put(`service {name: "ports" protocol: PROTOCOL_GRPC ports {name: "admin" port: 7001 protocol: PROTOCOL_GRPC}}`)
 	named := map[string]uint32{"admin": backend(t, "admin")}
 	m.add(&pb.Instance{Namespace: "staging", Service: "ports", Id: "1", Port: backend(t, "main"), Ports: named})
