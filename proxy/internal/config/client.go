@@ -102,7 +102,7 @@ func New(source Source, to Targets, log *slog.Logger) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := source.transport(); err != nil {
+	if err := source.dialer().Check(); err != nil {
 		return nil, err
 	}
 	c := &Client{source: source, node: node, log: log, state: newState(to, log), reports: make(chan []*dto.MetricFamily, 1), failures: map[string]string{}}

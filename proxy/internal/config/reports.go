@@ -17,6 +17,7 @@ import (
 
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
+	"supercluster/internal/mesh/xdsconn"
 )
 
 // statsPerMessage keeps the messages of a large report below the server's size limit.
@@ -83,7 +84,7 @@ func (c *Client) sendLoad(ctx context.Context, conn *grpc.ClientConn) error {
 		return err
 	}
 	responses := make(chan *lrsv3.LoadStatsResponse)
-	receiving.Go(func() { end(receive(ctx, stream.Recv, responses)) })
+	receiving.Go(func() { end(xdsconn.Receive(ctx, stream.Recv, responses)) })
 	var asked *lrsv3.LoadStatsResponse
 	var due <-chan time.Time
 	clusters := c.state.to.Clusters

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/mesh/xdsconn"
 	"supercluster/xds/resources"
 )
 
@@ -30,7 +31,7 @@ var errSlow = fault.New(fault.Deadline, "the server did not deliver the configur
 
 // follow applies the configuration of one server until the stream ends, and returns the reason.
 func (c *Client) follow(ctx context.Context, server string) error {
-	conn, err := c.source.connect(server)
+	conn, err := c.source.dialer().Connect(server)
 	if err != nil {
 		return err
 	}
@@ -49,14 +50,14 @@ func (c *Client) follow(ctx context.Context, server string) error {
 	call := ctx
 	if o := &c.source.Bootstrap; len(o.OtherRegions) > 0 {
 		call = metadata.AppendToOutgoingContext(ctx, resources.FailoverHeader, "region "+o.Region)
-		parts.Go(func() { end(awaitFailure(ctx, conn)) })
+		parts.Go(func() { end(xdsconn.AwaitFailure(ctx, conn)) })
 	}
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(call)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	responses := make(chan *response)
-	parts.Go(func() { end(receive(ctx, stream.Recv, responses)) })
+	parts.Go(func() { end(xdsconn.Receive(ctx, stream.Recv, responses)) })
 	defer c.state.endStream()
 	defer c.servers.conn.Store(nil)
 	return c.exchange(ctx, stream, responses, func() {
@@ -70,20 +71,6 @@ func (c *Client) follow(ctx context.Context, server string) error {
 			parts.Go(func() { c.keepReporting(ctx, "load", conn, c.sendLoad) })
 		}
 	})
-}
-
-func receive[M any](ctx context.Context, next func() (M, error), to chan<- M) error {
-	for {
-		r, err := next()
-		if err != nil {
-			return err
-		}
-		select {
-		case to <- r:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
 }
 
 // exchange passes messages between a stream and the state. It calls admitted at the first response.
