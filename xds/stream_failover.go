@@ -131,9 +131,12 @@ func (st *stream) admitFailover(n *corev3.Node, c *client) error {
 	own, current := s.cfg.Views.View().IsLocalRegion(region), s.isCurrent()
 	var grace time.Duration
 	switch {
-	case own && c.role == ir.RoleGRPC && !s.wasRemoved(): // once it runs, it would not try another server
+	case own && c.role == ir.RoleGRPC && metadata(n, resources.MetadataRelay) == "": // once it runs, it would not try another server
+		if s.wasRemoved() {
+			return errNotCurrent
+		}
 		return nil
-	case own && c.role == ir.RoleGRPC:
+	case !current && metadata(n, resources.MetadataRelay) == resources.RelayRunning: // it needs no last resort
 		return errNotCurrent
 	case !current && own && st.needsCertificate(c):
 		c.onlyRenews, grace = true, renewalGrace

@@ -95,6 +95,9 @@ func unknownName(c *cobra.Command, words []string) string {
 				return problem
 			}
 			scope := slices.Contains([]string{"-t", "--tenant", "--token-file"}, words[at])
+			if own := c.Flags().Lookup(strings.TrimPrefix(words[at], "--")); own != nil && own.NoOptDefVal == "" {
+				scope = true // a command such as `agent` has both subcommands and flags with values
+			}
 			if (scope || !c.HasParent()) && !strings.Contains(words[at], "=") {
 				at++ // its value
 			}

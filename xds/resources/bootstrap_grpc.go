@@ -42,6 +42,8 @@ type GRPCBootstrapOptions struct {
 	Service, Instance, CertDir string
 	// Failover is set if Servers includes those of other regions.
 	Failover bool
+	// Relay is the target of a local relay, which replaces Servers.
+	Relay string
 }
 
 // grpcFeatures are the server features in the bootstrap. With ignore_resource_deletion clients keep the resources of
@@ -58,7 +60,9 @@ func GRPCBootstrap(o GRPCBootstrapOptions) ([]byte, error) {
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
-	if _, err := parseServers(o.Servers); err != nil {
+	if o.Relay != "" {
+		o.Servers = []string{o.Relay}
+	} else if _, err := parseServers(o.Servers); err != nil {
 		return nil, err
 	}
 	if err := o.TLS.validate(o.Token); err != nil {

@@ -12,6 +12,11 @@ const (
 	// FailoverHeader is "region NAME" on the stream of such a proxy. It makes the servers of other regions reject the
 	// stream if they run release 0.4.0, which would serve it without checking that they have all of its records.
 	FailoverHeader = "x-failover"
+	// MetadataRelay is set by the relay of a gRPC client, which tries other servers for it. It is RelayRunning if the client has
+	// resources, and otherwise RelayStarting.
+	MetadataRelay = "sc.relay"
+	RelayStarting = "starting"
+	RelayRunning  = "running"
 
 	// failoverCluster is the cluster of the ADS stream in a bootstrap with several regions. It is not a valid service name.
 	failoverCluster = "supercluster_ads"

@@ -49,6 +49,9 @@ type Settings struct {
 // Named returns the servers as [REGION=]ADDRESS.
 func (s Settings) Named() []string { return s.named }
 
+// Scope returns the tenant and the namespace. Each is empty unless a flag, a variable or the context specifies it.
+func (s Settings) Scope() (tenant, namespace string) { return s.tenant, s.namespace }
+
 // target is the selected context, and the servers that the flags, the environment or that context
 // specify.
 type target struct {

@@ -88,6 +88,7 @@ See docs/guides/agent.md and docs/guides/consul-agent.md, and docs/reference/tem
 	f.BoolVar(&r.once, "once", false, "update the files, run their commands and exit; the exit code is not 0 if any of that fails")
 	f.BoolVar(&r.dryRun, "dry-run", false, "print the output of the templates, with placeholders for secrets, and exit, without replacing files or running commands")
 	r.consul.add(cmd)
+	cmd.AddCommand(relayCommand(a))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return r.run(cmd) }
 	return cmd
 }

@@ -39,10 +39,10 @@ func explainDashes(cmd *cobra.Command) {
 		}
 		return count(cmd, args)
 	}
-	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		if match := longShorthand.FindStringSubmatch(err.Error()); match != nil {
+	cmd.SetFlagErrorFunc(func(failed *cobra.Command, err error) error { // subcommands inherit it
+		if match := longShorthand.FindStringSubmatch(err.Error()); match != nil && failed == cmd {
 			return oneDash(match[1])
 		}
-		return cmd.Parent().FlagErrorFunc()(cmd, err)
+		return cmd.Parent().FlagErrorFunc()(failed, err)
 	})
 }

@@ -1,7 +1,7 @@
-// Package sidecar has the commands for programs that do not use a client library: run and agent.
+// Package sidecar has the commands for programs that do not use a client library: run, agent and agent xds.
 //
-// It parses flags and connects; packages agent and agent/launch do the work. A command belongs to
-// one goroutine.
+// It parses flags and connects; packages agent, agent/launch and xdsrelay do the work. A command belongs
+// to one goroutine.
 package sidecar
 
 import (
@@ -25,7 +25,7 @@ import (
 // tokenVariables hold the token of this program, which its children do not need.
 var tokenVariables = []string{"SUPERCLUSTER_TOKEN", "SUPERCLUSTER_TOKEN_FILE"}
 
-// session holds the flags and the log that both commands have.
+// session holds the flags and the log that the commands share.
 type session struct {
 	app                            *cli.App
 	cacheFile, logLevel, logFormat string
@@ -43,9 +43,14 @@ func newSession(a *cli.App, cmd *cobra.Command) *session {
 	explainDashes(cmd)
 	f.StringVar(&s.cacheFile, "cache-file", "", "file in which to save the last usable values, except secrets, so that the command can start while no server is reachable")
 	f.BoolVar(&s.passToken, "pass-token", false, "keep SUPERCLUSTER_TOKEN and SUPERCLUSTER_TOKEN_FILE in the environment of commands")
+	s.addLogFlags(cmd)
+	return s
+}
+
+func (s *session) addLogFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
 	f.StringVar(&s.logLevel, "log-level", "info", "minimum level of log messages: debug, info, warn or error")
 	f.StringVar(&s.logFormat, "log-format", "text", "format of the log on standard error: text or json")
-	return s
 }
 
 // prepare checks the flags and creates the log.

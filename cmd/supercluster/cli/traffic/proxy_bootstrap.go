@@ -21,11 +21,7 @@ import (
 	"supercluster/xds/resources"
 )
 
-func bootstrapCommand(a *cli.App) *cobra.Command {
-	var b bootstrapFlags
-	cmd := &cobra.Command{
-		Use: "bootstrap ID", Short: "Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client",
-		Long: `Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client. It lists every server of the region.
+const bootstrapHelp = `Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client. It lists every server of the region.
 With --server eu=A,us=B, the client uses region us while eu is down; see docs/guides/proxy-failover.md.
 
 The client authenticates with a token that has the role proxy, or with a certificate that the server configuration
@@ -49,12 +45,21 @@ needs neither --listen nor --upstream. It uses IPv6 if this machine does; see do
 With --grpc, --service and --cert-dir, a gRPC client or xDS-enabled server uses mutual TLS without a sidecar.
 "supercluster agent" keeps its certificate in that directory; see docs/guides/proxyless-mesh.md.
 
+With --grpc and --relay, the client connects to "supercluster agent xds" on its machine, and needs no credential. This
+command then asks no server. Give it the tenant, the namespace and the --service of the relay.
+
 Static files, error pages from files and Unix sockets work only in the directories that --allow-path names.
 
 With --stats, an edge keeps fewer statistics and uses less CPU; see docs/traffic/performance.md.
 
 With --mesh-gateway, Envoy passes connections from other regions to the sidecars of this region without decrypting
-them. To make other regions use it, register it as an instance of the service supercluster-mesh-gateway.`,
+them. To make other regions use it, register it as an instance of the service supercluster-mesh-gateway.`
+
+func bootstrapCommand(a *cli.App) *cobra.Command {
+	var b bootstrapFlags
+	cmd := &cobra.Command{
+		Use: "bootstrap ID", Short: "Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client",
+		Long: bootstrapHelp,
 		Example: `  supercluster proxy bootstrap edge-1 --listen 127.0.0.1:10000 > envoy.yaml && envoy -c envoy.yaml
   supercluster proxy bootstrap edge-1 --listen 0.0.0.0:10000 --proxy-cert /etc/envoy/edge-1.pem --proxy-key /etc/envoy/edge-1.key > envoy.yaml
   supercluster proxy bootstrap edge-1 --listen 0.0.0.0:10000 --proxy-token-file /etc/envoy/edge-1.token > envoy.yaml
@@ -66,14 +71,19 @@ them. To make other regions use it, register it as an instance of the service su
   supercluster proxy bootstrap mgw-1 --mesh-gateway --listen 0.0.0.0:8443 > envoy.yaml
   supercluster proxy bootstrap --grpc my-client > xds.json && GRPC_XDS_BOOTSTRAP=xds.json my-client xds:///web
   supercluster proxy bootstrap --grpc web-1 --service web --cert-dir /run/web/certs > xds.json
-  supercluster proxy bootstrap --grpc my-client --connect supercluster.example:8502 > xds.json`,
+  supercluster proxy bootstrap --grpc my-client --connect supercluster.example:8502 > xds.json
+  supercluster proxy bootstrap --grpc my-client --relay unix:/run/web/xds.sock > xds.json`,
 		Args: cli.Args(1, 1),
 	}
 	cmd.Flags().BoolVar(&b.grpc, "grpc", false, "generate JSON for a gRPC client (GRPC_XDS_BOOTSTRAP)")
 	cmd.Flags().StringVar(&b.certDir, "cert-dir", "", "with --grpc and --service, the directory on the client's machine in which the agent keeps the certificate")
+	relay := cmd.Flags().String("relay", "", "with --grpc, the --listen address of \"supercluster agent xds\", to use instead of the servers")
 	out := cmd.Flags().String("out", "", "file to write or replace, which only the current user can read, or - for standard output (default -)")
 	b.add(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("relay") && !b.grpc {
+			return fault.Field("--relay", "requires --grpc").WithHint("Envoy connects to the servers itself")
+		}
 		if err := b.check(cmd); err != nil {
 			return err
 		}
@@ -83,6 +93,9 @@ them. To make other regions use it, register it as an instance of the service su
 		}
 		if cli.FlagIsSet(cmd, "output") && a.Flags.Output != format {
 			a.Remark("warning: --output has no effect on `%s`; this bootstrap is always %s", cmd.CommandPath(), strings.ToUpper(format))
+		}
+		if cmd.Flags().Changed("relay") {
+			return b.writeForRelay(cmd, a, args[0], *relay, *out)
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			data, err := b.generate(ctx, a, c, args[0])
@@ -119,6 +132,9 @@ func writeBootstrap(a *cli.App, path string, data []byte) error {
 func (b *bootstrapFlags) generateFrom(
 	ctx context.Context, a *cli.App, c *cli.Client, id string, r *pb.MakeBootstrapResponse,
 ) ([]byte, error) {
+	if b.relay != nil {
+		return nil, b.resolveRelay(ctx, a, c, r)
+	}
 	who, err := b.identity(ctx, a, c, id, r.GetTls())
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
+	"supercluster/internal/mesh/xdsrelay"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
@@ -34,6 +35,8 @@ type bootstrapFlags struct {
 	builtin bool
 	// patient is set by `proxy run` if it waits for the records that a controller creates.
 	patient bool
+	// relay is set by `agent xds`, which receives its settings there instead of a bootstrap.
+	relay *xdsrelay.Config
 	// instance is the registration of --instance, once checkSidecar has found it.
 	instance *pb.Instance
 	// savedRegions are the servers of the last run of a built-in proxy.
