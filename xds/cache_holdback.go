@@ -115,6 +115,9 @@ func (a *audience) holds(t resources.Type, e *entry) bool {
 	if t != resources.VirtualHost {
 		return true
 	}
+	if good.host.host.InheritsFrom() != e.res.host.host.InheritsFrom() { // the marks do not cover the routes that it refers to
+		return false
+	}
 	return slices.Equal(good.host.host.Domains, e.res.host.host.Domains) && !slices.ContainsFunc(good.host.clusters, func(name string) bool {
 		c := a.tenant.tables[resources.Cluster].entries[name]
 		return c == nil || !c.exists || !a.wildcards[resources.Cluster].has(c)

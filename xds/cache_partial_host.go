@@ -102,7 +102,11 @@ func (p *partialHosts) build(ctx context.Context, needed func() []partialHost) {
 // built returns the host with its resource: the full one if that without the clusters is not valid.
 func (h partialHost) built() partialHost {
 	h.res = h.base
-	r, err := h.host.writer.VirtualHost(h.host.host, func(cluster string) bool {
+	host := h.host.host
+	if h.fallback != resources.NoFallback { // whether it may leave out a route depends on all that follow
+		host = host.Whole()
+	}
+	r, err := h.host.writer.VirtualHost(host, func(cluster string) bool {
 		_, omitted := slices.BinarySearch(h.without, envoyconf.EnvoyName(cluster))
 		return !omitted
 	})

@@ -154,13 +154,18 @@ func (g *gateway) affected(in registry.NamespaceKey, changed []string) []string 
 func (s *gatewayStep) hosts(names []string) {
 	g, set := s.g, s.g.wildcards[resources.VirtualHost]
 	var built []string
+	plainHost := s.p.hostsOf(s.mesh, groupKey{ir.RoleEdge, g.key.Namespace})
 	for _, name := range names {
-		if in, _ := g.owners.Of(name); g.plain == nil || in != g.key.NamespaceKey || g.names(name) {
+		if !g.shares(name) {
+			built = append(built, name)
+			continue
+		}
+		h, ok := plainHost(name)
+		if h.Inherited != nil && !g.shares(h.Inherited.From) {
 			built = append(built, name)
 			continue
 		}
 		var to []string
-		h, ok := s.mesh.Host(ir.RoleEdge, g.key.Namespace, name)
 		if ok {
 			to = newHostSource(g.hosts, h).clusters
 		}
@@ -168,25 +173,13 @@ func (s *gatewayStep) hosts(names []string) {
 		s.b.members = append(s.b.members, membership{resources.VirtualHost, set, g.hosts.Name(name), true})
 		s.leadHost(name, to, ok)
 	}
-	for n, source := range s.p.hosts(&s.b, s.has, g.hosts, set, built, s.host) {
+	for n, source := range s.p.hosts(&s.b, s.has, g.hosts, set, built, s.hostsOf()) {
 		if source == nil {
 			s.leadHost(built[n], nil, false)
 		} else {
 			s.leadHost(built[n], source.clusters, true)
 		}
 	}
-}
-
-// host returns a host as the gateway has it. One that belongs to nobody has no routes.
-func (s *gatewayStep) host(name string) (ir.Host, bool) {
-	in, scripts := s.g.owners.Of(name)
-	if in.Tenant == "" {
-		unmatched := ir.Unmatched(s.p.view, s.g.key.NamespaceKey, s.g.target())
-		return ir.Host{Name: name, Domains: []string{name}, Unmatched: unmatched}, s.g.owners.Gives(name)
-	}
-	h, ok := s.p.tenantOf(in.Tenant).mesh.HostBy(s.p.view, s.g.target(), in.Namespace, name, s.g.names(name), scripts)
-	h.Challenges = s.g.challenges[name]
-	return h, ok
 }
 
 // has reports whether the clients may have a cluster. No route leads to one of another tenant that does not exist.

@@ -230,7 +230,8 @@ func (q *preview) visitHosts(s *session, visit func(kind, name string)) {
 				now.Domains = old.host.Domains
 			}
 		}
-		if old == nil && !exists || old != nil && exists && slices.Equal(old.host.Domains, now.Domains) && slices.EqualFunc(old.host.Routes, now.Routes, ir.Route.Same) {
+		if old == nil && !exists || old != nil && exists && slices.Equal(old.host.Domains, now.Domains) &&
+			slices.EqualFunc(old.host.Whole().Routes, now.Routes, ir.Route.Same) {
 			continue
 		}
 		if service, is := ir.ServiceHost(name); is {

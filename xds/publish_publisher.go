@@ -377,7 +377,7 @@ func (p *publisher) group(b *batch, ks *kindState, m *ir.Mesh, g *group, c ir.Ho
 	if g.key.role == ir.RoleGRPC {
 		types = append(types, resources.Listener, resources.Route)
 	} else {
-		hostOf := func(name string) (ir.Host, bool) { return m.Host(g.key.role, g.key.namespace, name) }
+		hostOf := p.hostsOf(m, g.key)
 		has := func(cluster string) bool { return ks.clusters[cluster] }
 		names := m.Affected(g.key.role, c)
 		g.reindex(b, m, names, p.hosts(b, has, g.hosts, g.wildcards[resources.VirtualHost], names, hostOf), c.Clusters)

@@ -180,6 +180,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 func (c *client) readEngine(n *corev3.Node) {
 	if c.role == resources.BuiltinRole {
 		c.role, c.separateHosts, c.dialect.Builtin = ir.RoleEdge, true, true
+		c.dialect.LinksHosts = metadata(n, resources.MetadataLinks) == "true"
 		return
 	}
 	version := n.GetUserAgentBuildVersion().GetVersion()

@@ -22,6 +22,11 @@ import (
 // scripts: those of another tenant run, too.
 func (m *Mesh) HostBy(v *registry.View, gateway registry.TargetKey, namespace, name string, given, scripts bool) (Host, bool) {
 	h, ok := m.edgeHost(ExplicitListeners(v, gateway), namespace, name)
+	return m.treatHost(v, gateway, namespace, h, ok || given, scripts)
+}
+
+// treatHost applies the policies of a gateway to a host, and reports whether the gateway has the host.
+func (m *Mesh) treatHost(v *registry.View, gateway registry.TargetKey, namespace string, h Host, exists, scripts bool) (Host, bool) {
 	h.Routes = slices.Clone(h.Routes)
 	own, in := m.policies(v, gateway), registry.NamespaceOf(m.tenant, namespace)
 	trusted, keeps := TrustedBy(v, gateway), KeepsSlashes(v, gateway)
@@ -41,7 +46,7 @@ func (m *Mesh) HostBy(v *registry.View, gateway registry.TargetKey, namespace, n
 	if in.Tenant != gateway.Tenant {
 		h.withoutTenantFiles(own.Transform)
 	}
-	return h, ok || given || name == "*" && h.Unmatched != nil
+	return h, exists || h.Name == "*" && h.Unmatched != nil
 }
 
 // edgeHost returns a host with the routes of wider hosts, and whether it has its own. explicit is ExplicitListeners.

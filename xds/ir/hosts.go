@@ -187,10 +187,10 @@ func (h *Host) inheritAll(ns *namespace) {
 // inherit appends the routes of a less specific host for requests that it has no route for, since clients use only the
 // most specific host.
 func (h *Host) inherit(wide []Route) {
-	own := h.Routes
-	for _, r := range wide {
-		if !slices.ContainsFunc(own, func(o Route) bool { return o.covers(r) }) {
-			h.Routes = append(h.Routes, r)
+	own := Host{Routes: h.Routes}
+	for n := range wide {
+		if !own.Hides(&wide[n]) {
+			h.Routes = append(slices.Grow(h.Routes, len(wide)-n), wide[n])
 		}
 	}
 }

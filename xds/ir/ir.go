@@ -95,6 +95,8 @@ type Host struct {
 	Domains []string
 	// Routes are tried in order: the more exact ones first, then the routes of less specific hosts.
 	Routes []Route
+	// Inherited is set if Routes lacks the routes of less specific hosts.
+	Inherited *Inherited
 	// Unmatched is the transform for the responses that belong to none of the routes, or nil.
 	Unmatched *pb.Transform
 	// Reserved are regular expressions for the names of services, to which Routes do not apply.

@@ -44,7 +44,7 @@ type Spelling struct {
 
 // spellings is Spellings for routes that all apply to the same listener.
 func (h Host) spellings() (all []Spelling) {
-	if !slices.ContainsFunc(h.Routes, func(r Route) bool { return r.hasOwnAccess() || r.hasOwnFirewall() || r.hasOwnLimit() }) {
+	if !slices.ContainsFunc(h.Routes, Route.HasOwnGuard) {
 		return nil
 	}
 	peers := peersOf(h.Routes)

@@ -216,6 +216,7 @@ func BuiltinNode(o EnvoyBootstrapOptions, version string) (*corev3.Node, error) 
 		metadata[MetadataStats] = o.Stats
 	}
 	metadata[MetadataRuleSets], metadata[MetadataSecrets] = strings.Join(o.RuleSets, ","), strconv.FormatBool(o.HasSecrets)
+	metadata[MetadataLinks] = "true"
 	if len(o.OtherRegions) > 0 {
 		metadata[MetadataFailover] = "true"
 	}

@@ -53,6 +53,8 @@ type Dialect struct {
 	Guest bool
 	// Builtin is set for built-in proxies, whose virtual hosts and listeners have no filters.
 	Builtin bool
+	// LinksHosts is set for those whose virtual hosts can refer to the routes of others; see Linker.
+	LinksHosts bool
 }
 
 // DialectOf returns the dialect of a version of Envoy, such as 1.39.3. An unknown version counts as

@@ -37,46 +37,54 @@ const (
 	udpIdleTimeout = time.Minute
 )
 
-// builtinHost is virtualHost for the built-in proxy.
-func builtinHost(host ir.Host, retry retries, has func(cluster string) bool) (_ *routev3.VirtualHost, missing Features, err error) {
-	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: guardEntries(host)}
-	unrouted := slices.Clone(vh.GetRoutes())
+// builtinHost is envoyHost for the built-in proxy.
+func (b *HostBatch) builtinHost(host ir.Host, guards []*routev3.Route, retry retries) (_ *routev3.VirtualHost, _ Features, err error) {
+	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: slices.Clone(guards)}
 	for _, r := range host.Routes {
-		own := retry
-		if r.Backups {
-			if own, err = retry.toBackups(r.Policies.Resilience.GetRetry()); err != nil {
-				return nil, 0, err
-			}
-		}
-		out := route(r, has)
-		if reason := builtinRefusal(recordsOf(r)...); reason != "" {
-			out.Action, out.ResponseHeadersToAdd, missing = answering(envoyconf.StatusUnavailable, reason), nil, FeatureBuiltin
-			r.Policies.Transform, r.Backends = nil, nil
-		} else if err := cmp.Or(httpfilters.EnableBuiltin(out, r), addBuiltinEdits(out, r)); err != nil {
+		entries, err := b.entries(&r, retry, func() ([]*routev3.Route, Features, error) { return builtinEntries(r, retry, b.has) })
+		if err != nil {
 			return nil, 0, fmt.Errorf("route %q: %w", r.Name, err)
 		}
-		observeRoute(out, r)
-		out.Tracing = nil // it is among the edits
-		matchClients(out.GetMatch(), r.Rule.GetMatch().GetClients(), false)
-		matchClients(out.GetMatch(), r.Rule.GetMatch().GetExcept().GetClients(), true)
-		conditions := sharedConditions(r, false)
-		for _, entry := range slices.Concat(own.entries(out, r), httpfilters.Preflights(out, r)) {
-			vh.Routes = append(vh.Routes, withConditions(entry, r, conditions)...)
-		}
+		vh.Routes = append(vh.Routes, entries...)
 	}
 	if host.Unmatched == nil {
-		return vh, missing, nil
+		return vh, 0, nil
 	}
 	last := &routev3.Route{Match: prefix("/"), Action: answering(404, "")}
-	vh.Routes = append(vh.Routes, last)
+	if host.Inherited == nil { // otherwise the less specific host has it
+		vh.Routes = append(vh.Routes, last)
+	}
 	if reason := builtinRefusal(host.Unmatched); reason != "" {
 		last.Action = answering(envoyconf.StatusUnavailable, reason)
 		return vh, FeatureBuiltin, nil
 	}
-	for _, entry := range append(unrouted, last) {
+	for _, entry := range append(guards, last) {
 		err = cmp.Or(err, httpfilters.EnableBuiltin(entry, ir.Route{Policies: unmatchedPolicies(host.Unmatched)}))
 	}
-	return vh, missing, err
+	return vh, 0, err
+}
+
+// builtinEntries returns the entries of a route in matching order, and the features that they lack.
+func builtinEntries(r ir.Route, retry retries, has func(cluster string) bool) (all []*routev3.Route, missing Features, err error) {
+	if retry, err = retry.of(r); err != nil {
+		return nil, 0, err
+	}
+	out := route(r, has)
+	if reason := builtinRefusal(recordsOf(r)...); reason != "" {
+		out.Action, out.ResponseHeadersToAdd, missing = answering(envoyconf.StatusUnavailable, reason), nil, FeatureBuiltin
+		r.Policies.Transform, r.Backends = nil, nil
+	} else if err := cmp.Or(httpfilters.EnableBuiltin(out, r), addBuiltinEdits(out, r)); err != nil {
+		return nil, 0, err
+	}
+	observeRoute(out, r)
+	out.Tracing = nil // it is among the edits
+	matchClients(out.GetMatch(), r.Rule.GetMatch().GetClients(), false)
+	matchClients(out.GetMatch(), r.Rule.GetMatch().GetExcept().GetClients(), true)
+	conditions := sharedConditions(r, false)
+	for _, entry := range slices.Concat(retry.entries(out, r), httpfilters.Preflights(out, r)) {
+		all = append(all, withConditions(entry, r, conditions)...)
+	}
+	return all, missing, nil
 }
 
 // unmatchedPolicies returns the parts of a transform that apply to a request without a route.

@@ -47,8 +47,9 @@ func TestBuiltinHost_ClientsAndQuery(t *testing.T) {
 	query := &pb.Rewrite{Regex: "^/(.*)", Substitution: `/?p=\1`, AppendQuery: true}
 	rule := &pb.Route{Rewrite: query, Match: &pb.RouteMatch{Clients: []string{"10.0.0.0/8"}, Except: &pb.RouteExceptions{Clients: []string{"10.0.0.1"}}}}
 	host := ir.Host{Routes: []ir.Route{{Prefix: "/", Cluster: "web", Rule: rule, KeepsSlashes: true}}}
-	vh, missing, err := builtinHost(host, retries{}, func(string) bool { return true })
-	if err != nil || missing != 0 || len(vh.GetRoutes()) != 2 {
+	batch := &HostBatch{has: func(string) bool { return true }}
+	vh, missing, err := batch.builtinHost(host, nil, retries{})
+	if err != nil || missing|batch.missing != 0 || len(vh.GetRoutes()) != 2 {
 		t.Fatal(vh, missing, err)
 	}
 	for _, entry := range vh.GetRoutes() {

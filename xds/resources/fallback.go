@@ -252,12 +252,18 @@ func encodeHost(vh *routev3.VirtualHost) (*Resource, error) {
 	}
 	var parts []string
 	for _, route := range vh.GetRoutes() {
-		if checks := checksOf(route); len(checks) > 0 || isBarrier(route) {
-			parts = append(parts, protectionOf(route, checks)...)
-		}
-		if route.GetMetadata().GetFilterMetadata()[blockedMirrorMetadata] != nil {
-			parts = append(parts, blockedMirrorMetadata, route.GetName())
-		}
+		parts = append(parts, protectionParts(route)...)
 	}
 	return r.marked(VirtualHost, Marks{Security: digest(parts)}), nil
+}
+
+// protectionParts returns what an entry adds to the mark of its host.
+func protectionParts(route *routev3.Route) (parts []string) {
+	if checks := checksOf(route); len(checks) > 0 || isBarrier(route) {
+		parts = protectionOf(route, checks)
+	}
+	if route.GetMetadata().GetFilterMetadata()[blockedMirrorMetadata] != nil {
+		parts = append(parts, blockedMirrorMetadata, route.GetName())
+	}
+	return parts
 }

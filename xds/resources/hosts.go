@@ -51,15 +51,22 @@ func (w *HostWriter) Name(host string) string { return w.routes + "/" + host }
 
 // VirtualHost returns the routes of a host. has reports whether the client has a cluster. Routes to others answer 503.
 func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Resource, error) {
+	return (&HostBatch{writer: w, has: has}).VirtualHost(h)
+}
+
+// VirtualHost returns the routes of a host.
+func (b *HostBatch) VirtualHost(h ir.Host) (*Resource, error) {
+	w, context := b.writer, h.WithRelevant()
+	b.missing = 0
 	retry, meshRetry := w.retry, w.meshRetry
 	if slices.ContainsFunc(h.Routes, func(r ir.Route) bool { return r.Tiered }) {
 		retry, meshRetry = w.tiered, w.meshTiered
 	}
-	sidecars := leadsToSidecars(h)
+	sidecars := leadsToSidecars(context)
 	if sidecars {
 		retry = meshRetry
 	}
-	m, denied, err := w.dialect.virtualHost(h, retry, has)
+	m, denied, err := b.virtualHost(h, guardEntries(context), retry)
 	if err != nil {
 		return nil, err
 	}
@@ -67,17 +74,9 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 	if sidecars { // an application that relays the response must not pass for a sidecar
 		m.ResponseHeadersToRemove = append(m.ResponseHeadersToRemove, FailureHeader)
 	}
-	if w.dialect.Stats != StatsRoutes {
-		for _, r := range m.GetRoutes() {
-			r.StatPrefix = ""
-		}
-	}
+	m.Metadata = w.linkOf(h)
 	m.Name = w.Name(h.Name) // Envoy removes a host by its own name, not by that of the resource
-	missing, err := w.dialect.host(m)
-	if err != nil {
-		return nil, err
-	}
-	r, err := encodeHost(m)
+	r, missing, err := b.encode(m)
 	if err != nil {
 		return nil, err
 	}
@@ -86,13 +85,15 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 }
 
 // virtualHost returns the routes of a host for the dialect's engine, and the features that they lack.
-func (d Dialect) virtualHost(h ir.Host, retry retries, has func(cluster string) bool) (*routev3.VirtualHost, Features, error) {
+func (b *HostBatch) virtualHost(h ir.Host, guards []*routev3.Route, retry retries) (*routev3.VirtualHost, Features, error) {
+	d := b.writer.dialect
 	h, denied := d.withContent(h)
 	if d.Builtin {
-		m, missing, err := builtinHost(h, retry, has)
+		d.markGuards(h.Name, guards)
+		m, missing, err := b.builtinHost(h, guards, retry)
 		return m, denied | missing, err
 	}
-	m, err := virtualHost(h, retry, has)
+	m, err := b.envoyHost(h, guards, retry)
 	return m, denied | envoyLacks(h), err
 }
 

@@ -117,11 +117,22 @@ const (
 
 // encode validates and encodes a message.
 func encode(t Type, name string, m proto.Message) (*Resource, error) {
+	if err := validate(t, name, m); err != nil {
+		return nil, err
+	}
+	return encodeValid(t, name, m)
+}
+
+func validate(t Type, name string, m proto.Message) error {
 	if v, ok := m.(envoyconf.Validated); ok {
 		if err := v.ValidateAll(); err != nil {
-			return nil, fmt.Errorf("%s %q: %w", t, name, err)
+			return fmt.Errorf("%s %q: %w", t, name, err)
 		}
 	}
+	return nil
+}
+
+func encodeValid(t Type, name string, m proto.Message) (*Resource, error) {
 	value, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("%s %q: %w", t, name, err)

@@ -23,25 +23,25 @@ const prioritiesName = "envoy.retry_priorities.previous_priorities"
 // noService is the cluster of a backend with a status. It is not a valid name: the fault filter responds before it is needed.
 const noService = "_status"
 
-// virtualHost returns the routes of a host.
-func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*routev3.VirtualHost, error) {
-	first, last, err := unmatchedEntries(host)
+// envoyHost returns the routes of a host. guards are its guardEntries.
+func (b *HostBatch) envoyHost(host ir.Host, guards []*routev3.Route, retry retries) (*routev3.VirtualHost, error) {
+	first, last, err := unmatchedEntries(host, guards)
 	if err != nil {
 		return nil, err
 	}
 	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: first}
 	var guesses []*routev3.Route
 	for _, r := range host.Routes {
-		own := retry
-		if r.Backups {
-			if own, err = retry.toBackups(r.Policies.Resilience.GetRetry()); err != nil {
-				return nil, err
+		entries, err := b.entries(&r, retry, func() (entries []*routev3.Route, _ Features, err error) {
+			own, err := retry.of(r)
+			if err == nil {
+				entries, err = routeEntries(r, own, b.has)
 			}
-		}
-		entries, err := routeEntries(r, own, has)
-		if err == nil {
-			entries, err = completeEntries(entries, r)
-		}
+			if err == nil {
+				entries, err = completeEntries(entries, r)
+			}
+			return entries, 0, err
+		})
 		if err == nil && r.KeepsSlashes {
 			guesses, err = httpfilters.AppendGuesses(guesses, entries, r)
 		}
@@ -138,6 +138,14 @@ type retries struct {
 	own bool
 }
 
+// of returns the policies for a route of a host with the usual ones.
+func (usual retries) of(r ir.Route) (retries, error) {
+	if r.Backups {
+		return usual.toBackups(r.Policies.Resilience.GetRetry())
+	}
+	return usual, nil
+}
+
 func newRetries(tiered bool) (r retries, err error) {
 	if r.any, err = retryPolicy(envoyconf.RetryOn, tiered); err == nil {
 		r.safe, err = retryPolicy(envoyconf.RetryOnSafe, tiered)
@@ -178,8 +186,7 @@ func guardEntries(host ir.Host) []*routev3.Route {
 
 // unmatchedEntries returns the entries before and after the routes of a host. They respond to
 // requests that no route handles, so that a transform for all requests applies to them.
-func unmatchedEntries(host ir.Host) (first, last []*routev3.Route, err error) {
-	guards := guardEntries(host)
+func unmatchedEntries(host ir.Host, guards []*routev3.Route) (first, last []*routev3.Route, err error) {
 	if host.Unmatched == nil {
 		return guards, nil, nil
 	}

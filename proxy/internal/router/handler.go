@@ -118,8 +118,12 @@ func (h *handler) route(r *message.Request) action {
 	if h.table.unsupported.Load() {
 		return unavailable
 	}
-	if host := h.table.hostFor(r.Authority); host != nil {
-		if e := host.find(r); e != nil {
+	var few [4]*host
+	for n, host := range h.table.hostsFor(few[:0], r.Authority) {
+		if host == nil {
+			return unavailable
+		}
+		if e := host.find(r, n > 0); e != nil {
 			r.Route = &e.info
 			return e.action
 		}

@@ -18,6 +18,7 @@ import (
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/stats"
+	"supercluster/xds/resources"
 )
 
 // The names under which the servers describe a route.
@@ -35,6 +36,8 @@ const maxScanned = 8
 type host struct {
 	domains []string
 	entries []entry
+	// inherits is the name of the host that takes the requests which match no entry, or "". It must have the same owner.
+	inherits, owner string
 	// byStart has the positions of the entries by the text with which their paths start, and lengths the
 	// lengths of those texts in ascending order. Both are nil for few entries.
 	byStart map[string][]int
@@ -48,6 +51,8 @@ type host struct {
 // entry is a compiled xDS route.
 type entry struct {
 	routing.Match
+	// guard is set if the requests of inheriting hosts skip it.
+	guard bool
 	action action
 	info   message.RouteInfo
 	// forwarding holds the usual action, for the same reason as host.few.
@@ -94,6 +99,8 @@ func (t *Table) compile(m *routev3.VirtualHost) (h *host, err error) {
 		h.entries = []entry{{action: unavailable}}
 		return h, err
 	}
+	link := m.GetMetadata().GetFilterMetadata()[resources.BuiltinInherits].GetFields()
+	h.inherits, h.owner = link["host"].GetStringValue(), link["owner"].GetStringValue()
 	c := compiler{Table: t, source: m, patterns: map[string]*regexp.Regexp{}, host: h, built: map[string][]filter.Filter{}}
 	for n, r := range m.GetRoutes() {
 		e := &h.entries[n]
@@ -127,6 +134,7 @@ func (c *compiler) entry(e *entry, r *routev3.Route) {
 	e.info = message.RouteInfo{
 		Name: r.GetName(), Tenant: owner["tenant"].GetStringValue(), Namespace: owner["namespace"].GetStringValue(), Unlogged: metadata[unloggedMetadata] != nil,
 	}
+	_, e.guard = metadata[resources.BuiltinGuard]
 	unknown := implemented.Check(r)
 	e.Match = c.match(r.GetMatch())
 	if c.err != nil || unknown != nil && implemented.Check(r.GetMatch()) != nil {
@@ -201,11 +209,15 @@ func (h *host) index() {
 	}
 }
 
-// find returns the first entry that matches, or nil.
-func (h *host) find(q *message.Request) *entry {
+func (e *entry) takes(q *message.Request, inherited bool) bool {
+	return (!inherited || !e.guard) && e.Matches(q.Method, q.Path, q)
+}
+
+// find returns the first entry that matches, or nil. inherited is set for the request of a more specific host.
+func (h *host) find(q *message.Request, inherited bool) *entry {
 	if h.byStart == nil {
 		for n := range h.entries {
-			if h.entries[n].Matches(q.Method, q.Path, q) {
+			if h.entries[n].takes(q, inherited) {
 				return &h.entries[n]
 			}
 		}
@@ -221,7 +233,7 @@ func (h *host) find(q *message.Request) *entry {
 			if n > first {
 				break
 			}
-			if h.entries[n].Matches(q.Method, q.Path, q) {
+			if h.entries[n].takes(q, inherited) {
 				first, found = n, &h.entries[n]
 			}
 		}

@@ -5,7 +5,7 @@ import "supercluster/proxy/internal/known"
 // implemented lists what the router reads. Add a field here only together with its implementation.
 var implemented = known.Fields{
 	"envoy.config.route.v3.RouteConfiguration": "name vhds ignore_port_in_host_matching internal_only_headers",
-	"envoy.config.route.v3.VirtualHost":        "name domains routes retry_policy response_headers_to_remove",
+	"envoy.config.route.v3.VirtualHost":        "name domains routes retry_policy response_headers_to_remove metadata",
 	"envoy.config.route.v3.Route":              "name match route redirect direct_response stat_prefix metadata response_headers_to_add typed_per_filter_config",
 
 	"envoy.config.route.v3.RouteMatch":            "prefix path safe_regex path_separated_prefix headers query_parameters filter_state",

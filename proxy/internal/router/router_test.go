@@ -168,16 +168,34 @@ func TestHost_IndexFindsTheFirstMatch(t *testing.T) {
 			routes += named(fmt.Sprint(n), fmt.Sprintf(kinds[rnd.IntN(len(kinds))], path()))
 		}
 		put(t, h, "a", routes)
-		indexed := h.table.hostFor("a")
+		indexed := h.table.hostsFor(nil, "a")[0]
 		scanned := &host{entries: indexed.entries}
 		for range 50 {
 			q := get("a/")
 			q.Path = path()
-			if indexed.find(q) != scanned.find(q) {
+			if indexed.find(q, false) != scanned.find(q, false) {
 				t.Fatalf("the index finds another route for %s among %s", q.Path, routes)
 			}
 		}
 	}
+}
+
+func TestInheritedRoutes_FailClosed(t *testing.T) {
+	h := newHandler(t, "")
+	link := func(field, value string) string {
+		const format = `metadata {filter_metadata {key: "supercluster.inherits" value {fields {key: %q value {string_value: %q}}}}}`
+		return fmt.Sprintf(format, field, value)
+	}
+	put(t, h, "a", named("own", `path: "/own"`)+link("host", "*"))
+	expect(t, h, get("a/own"), "own")
+	expect(t, h, get("a/other"), "503")
+	put(t, h, "*", named("wide", `path: "/wide"`))
+	expect(t, h, get("a/wide"), "wide")
+	expect(t, h, get("a/other"), "404")
+	put(t, h, "*", named("wide", `path: "/wide"`)+link("owner", "another"))
+	expect(t, h, get("a/wide"), "503")
+	put(t, h, "*", link("host", "a"))
+	expect(t, h, get("a/other"), "503")
 }
 
 // selection returns a function that normalizes a request and finds its route.
@@ -197,7 +215,8 @@ func selection(t testing.TB, url string) func() {
 		q.Target, q.Listener = target, "web"
 		valid := h.normalize(q)
 		q.Path, _, _ = strings.Cut(q.Target, "?")
-		if !valid || h.table.hostFor(q.Authority).find(q) == nil {
+		var few [1]*host
+		if !valid || h.table.hostsFor(few[:0], q.Authority)[0].find(q, false) == nil {
 			t.Fatalf("%s has no route", url)
 		}
 	}

@@ -126,8 +126,12 @@ func (t *Table) indexOf(domain string) (map[string]*host, string) {
 	return t.exact, key
 }
 
-// hostFor returns the most specific host for a Host header, or nil.
-func (t *Table) hostFor(authority string) *host {
+// maxInherited exceeds the number of labels in a host name. It ends a cycle, which no server sends.
+const maxInherited = 128
+
+// hostsFor appends the most specific host for a Host header, and then those that it inherits from. The last is nil if it is
+// missing or has another owner, which is possible while a rejected update is sent in parts.
+func (t *Table) hostsFor(all []*host, authority string) []*host {
 	name := routing.HostName(authority)
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -136,5 +140,13 @@ func (t *Table) hostFor(authority string) *host {
 		name = routing.NextWildcard(name)
 		h = t.wildcards[name]
 	}
-	return h
+	if h == nil {
+		return all
+	}
+	for all = append(all, h); h != nil && h.inherits != ""; all = append(all, h) {
+		if h = t.hosts[h.inherits]; h != nil && (h.owner != all[0].owner || len(all) > maxInherited) {
+			h = nil
+		}
+	}
+	return all
 }
