@@ -101,7 +101,7 @@ func (s socket) Close() error {
 }
 
 func listenUnix(path string, mode fs.FileMode) (net.Listener, error) {
-	if err := checkUnused(path); err != nil {
+	if err := removeStale(path); err != nil {
 		return nil, err
 	}
 	// A new socket gets its mode from the umask, so it starts in a directory that nobody else can enter.
@@ -120,7 +120,7 @@ func listenUnix(path string, mode fs.FileMode) (net.Listener, error) {
 	l.SetUnlinkOnClose(false)
 	own, err := os.Lstat(created)
 	if err = errors.Join(err, os.Chmod(created, mode)); err == nil {
-		err = os.Rename(created, path)
+		err = os.Link(created, path) // it fails if another relay was faster
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -132,8 +132,8 @@ func listenUnix(path string, mode fs.FileMode) (net.Listener, error) {
 	})}, nil
 }
 
-// checkUnused accepts a path that does not exist, or has the socket of a relay that has crashed.
-func checkUnused(path string) error {
+// removeStale removes the socket of a relay that has crashed. It fails if anything else has the path.
+func removeStale(path string) error {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -148,7 +148,7 @@ func checkUnused(path string) error {
 		return errors.Join(errors.New("another process listens on it"), conn.Close())
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return nil
+		return os.Remove(path)
 	}
 	return err
 }

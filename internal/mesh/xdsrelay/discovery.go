@@ -90,7 +90,8 @@ func (s *session) run(ctx context.Context) error {
 	backoff := retry.Backoff{First: 50 * time.Millisecond, Max: 2 * time.Second}
 	for turn, failed := rand.N(1<<16), 0; ; turn++ { //nolint:gosec // it only spreads load
 		err := s.tryServers(ctx, turn)
-		if failed++; err == nil {
+		failed++
+		if err == nil {
 			backoff.Reset()
 			failed = 0
 		}
@@ -151,7 +152,8 @@ func (s *session) exchange(ctx context.Context, l *link, server string) error {
 	s.links++
 	prefix := strconv.Itoa(s.links) + "/"
 	for n, m := range s.subscriptions {
-		if m = proto.CloneOf(m); n == 0 {
+		m = proto.CloneOf(m)
+		if n == 0 {
 			m.Node = s.currentNode()
 		}
 		if err := sent(upstream.Send(m)); err != nil {

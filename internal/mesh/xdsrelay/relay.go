@@ -86,7 +86,7 @@ func (r *Relay) Serve(ctx context.Context, l net.Listener) error {
 	defer r.readers.Wait()
 	defer g.Stop()
 	defer context.AfterFunc(ctx, g.Stop)()
-	if err := g.Serve(netutil.LimitListener(l, maxConnections)); ctx.Err() == nil {
+	if err := g.Serve(netutil.LimitListener(l, maxConnections)); !errors.Is(err, grpc.ErrServerStopped) {
 		return err
 	}
 	return nil

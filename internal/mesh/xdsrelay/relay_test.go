@@ -306,7 +306,8 @@ func TestRelay_Outage(t *testing.T) {
 		r.own.hung.Store(true)
 		r.other.hung.Store(true)
 		began := time.Now()
-		if r.ends(r.open(ads, hello(node())), codes.Unavailable, "no server accepts"); time.Since(began) >= 15*time.Second {
+		r.ends(r.open(ads, hello(node())), codes.Unavailable, "no server accepts")
+		if time.Since(began) >= 15*time.Second {
 			r.Error("a new client would conclude that its target does not exist")
 		}
 		time.Sleep(10 * time.Minute)
