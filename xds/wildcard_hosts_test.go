@@ -87,6 +87,11 @@ func TestWildcardRoutes_AreCopiedWhereTheyDependOnTheHost(t *testing.T) {
 	for name, resource := range map[string][]string{
 		"local rate": {`limit {name: "l" target {kind: ROUTE name: "w0"} rates {requests: 5}}`},
 		"retries":    {`route {name: "w0" hosts: "*" service: "web"}`, `route {name: "m" hosts: "h0.example" prefix: "/m" service: "meshed"}`},
+		"preflights": {
+			`route {name: "w0" hosts: "*" match {methods: "PUT"} service: "web"}`,
+			`route {name: "h0" hosts: "h0.example" match {methods: "PUT"} service: "web"}`,
+			`transform {name: "t" target {kind: ROUTE name: "w0"} cors {origins: "*"}}`,
+		},
 		"files": {
 			`route {name: "w0" hosts: "*" files {root: "/var/www"}}`,
 			`access {name: "a" target {kind: ROUTE name: "h0"} allow {clients: "10.0.0.0/8"}}`,

@@ -135,7 +135,8 @@ func TestLinkedHosts_BehaveLikeCopies(t *testing.T) {
 				r.Resource(t, gateway, []string{
 					"", "explicit_routes: true", `serves {namespace: "blog" hosts: "*.shop.example"}`,
 					`serves {namespace: "blog" hosts: "*.example"} serves {namespace: "default" hosts: "b.example"}`,
-				}[rnd.IntN(4)])
+					`serves {namespace: "blog" hosts: "*"} serves {namespace: "default" hosts: "*.example" hosts: "*.test"}`,
+				}[rnd.IntN(5)])
 			}
 			last := fmt.Sprintf("round-%d.test", round)
 			r.Resource(t, `route {name: "last" hosts: %q listeners: "web" prefix: "/last" answer {status: 204}}`, last)
