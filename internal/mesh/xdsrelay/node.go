@@ -14,7 +14,7 @@ import (
 
 // clientMetadata are the keys of node.metadata that a client chooses. They are the instance of a server, and how targets are
 // named. None of them may widen what a client receives.
-var clientMetadata = []string{resources.MetadataInstance, "sc.names"}
+var clientMetadata = []string{resources.MetadataInstance, resources.MetadataNames}
 
 // nodeOf returns the node under which the servers see a client. A client that claims to be something else is rejected, and not
 // corrected, because it would call the services of another namespace without noticing.
