@@ -24,6 +24,7 @@ type encoded struct {
 	host    *hostSource         // what a virtual host was built from; guarded by the lock of the cache
 
 	foreign    string            // of the listener of a callTarget; see ir.Resolution
+	own        *encoded          // that listener for the clients that do not fall back; see subscription.stays
 	intentions *intention.Policy // see resources.Resource
 	expires    int64             // see resources.Resource
 	// expand is set instead of the bytes of a sidecar's own resource, which is large and rarely sent twice.

@@ -24,6 +24,8 @@ type callTarget struct {
 	listed bool
 	// direct is the cluster of the service that the name led to last. Calls that wait for it continue when it returns.
 	direct string
+	// fallback is the cluster of the namespace default that the name led to last, if it has no namespace.
+	fallback string
 }
 
 // targetHolder is the targets of one stream. The lock of the publisher guards it.
@@ -127,18 +129,33 @@ func (p *publisher) stepTargetPorts(b *batch, m *ir.Mesh, ks *kindState, tenant 
 // buildTarget publishes a target. One that has never led anywhere is left out, so that its clients wait for it.
 func (p *publisher) buildTarget(b *batch, t *callTarget) {
 	r, key := t.resolved, resources.GRPCTargetName(t.namespace, t.name)
-	// The routes are built even if the listener names others, since a client that may not see those keeps its listener.
-	t.held = t.held || r.Routes != nil
+	host := ir.PlainHost(t.name)
+	_, _, _, isService := naming.ParseName(host)
+	fallsBack := r.Routes == nil && isService && !strings.Contains(host, ".") && t.namespace != registry.DefaultNamespace
+	// The routes are built even if the listener names others, since some clients keep them: see subscription.stays.
+	t.held = t.held || r.Routes != nil || fallsBack && r.Foreign != ""
 	if t.held && p.put(b, resources.Route)(resources.GRPCTargetRoutes(t.namespace, t.name, t.routes())) {
 		b.puts[len(b.puts)-1].host = &hostSource{host: ir.Host{Routes: r.Routes}}
+	}
+	if fallsBack && t.held { // even while default lacks the service, or its clients would get the own routes and stay
+		t.fallback = cmp.Or(r.Foreign, t.fallback, host)
+		r.Foreign = t.fallback
 	}
 	if r.Routes == nil && r.Foreign == "" && (t.listed || !t.held) {
 		return
 	}
-	if p.put(b, resources.Listener)(resources.GRPCTargetListener(t.name, cmp.Or(r.Foreign, key))) {
+	own, err := resources.GRPCTargetListener(t.name, key)
+	res := own
+	if err == nil && r.Foreign != "" {
+		res, err = resources.GRPCTargetListener(t.name, r.Foreign)
+	}
+	if p.put(b, resources.Listener)(res, err) {
 		listener := &b.puts[len(b.puts)-1]
 		listener.as = encodedOf(listener.res)
 		listener.as.foreign, listener.res.Name, t.listed = r.Foreign, key, true
+		if fallsBack {
+			listener.as.own = encodedOf(own)
+		}
 	}
 }
 

@@ -80,6 +80,8 @@ func (s *session) due(sub *subscription, now time.Time) (upserts, removals bool,
 		upserts, at = s.hostForms.due(sub, &s.acceptance.enforced, &s.loading, now)
 	} else if upserts && sub.typ == resources.Listener && s.outbound != nil {
 		upserts, at = s.outboundGate.due(sub, now)
+	} else if upserts && sub.awaitsRoutes(now) {
+		return false, false, s.started.Add(s.limits.Gate)
 	}
 	if removals = !sub.gone.empty() && !s.keepsPolicies.Load(); removals {
 		var after time.Time

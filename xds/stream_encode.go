@@ -116,6 +116,8 @@ func (s *session) formOf(t resources.Type, e *entry) *encoded {
 		return s.working.narrow(e, s.acceptance.enforced.send(resourceKey{t, e.name}, s.hostForms.form(e, &s.acceptance)))
 	case t == resources.Listener && s.client.role != ir.RoleGRPC:
 		return s.listenerFor(e)
+	case t == resources.Listener && s.subscriptions[t].stays(e):
+		return e.res.own
 	case t == resources.Route && sidecar.IsInbound(e.name):
 		return s.inboundRoutesFor(e)
 	case t == resources.Route && s.inside && s.wildcards[t].has(e):

@@ -103,7 +103,7 @@ func (sub *subscription) hidden(e *entry) bool {
 	if proxyless.IsServerName(e.name) || e.name == resources.GRPCStandIn {
 		return false // see subscribeServer
 	}
-	if e.res != nil && e.res.foreign != "" && sub.hidden(sub.entryNamed(e.res.foreign)) {
+	if e.res != nil && e.res.foreign != "" && !sub.stays(e) && sub.hidden(sub.entryNamed(e.res.foreign)) {
 		return true
 	}
 	namespace := c.namespaceOf(sub.typ, e.name)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
@@ -54,6 +55,28 @@ func (s *session) releaseTargets() {
 	s.targets.keep(wanted)
 }
 
+// stays reports whether a listener falls back to the namespace default, but not for this client. It subscribes to the
+// target's own routes, so the target has led into its namespace, on this stream or an earlier one.
+func (sub *subscription) stays(e *entry) bool {
+	if e.res == nil || e.res.own == nil {
+		return false
+	}
+	routes := sub.owner.tenant.tables[resources.Route].entries[e.name]
+	return routes != nil && sub.owner.subscriptions[resources.Route].names(routes)
+}
+
+// awaitsRoutes reports whether the listeners of a returning client must wait for its first request for routes, which
+// decides stays. A client without routes sends none, so the wait is limited.
+func (sub *subscription) awaitsRoutes(now time.Time) (waits bool) {
+	s := sub.owner
+	if sub.typ != resources.Listener || s.targets == nil || !sub.resumed ||
+		s.subscriptions[resources.Route].requested || !now.Before(s.started.Add(s.limits.Gate)) {
+		return false
+	}
+	sub.eachNamed(func(e *entry) { waits = waits || e.res != nil && e.res.own != nil })
+	return waits
+}
+
 // namedListeners returns the listeners that a client subscribes to, with the cluster of another namespace that each leads to.
 func (s *session) namedListeners() map[string]string {
 	s.mu.Lock()
@@ -63,7 +86,7 @@ func (s *session) namedListeners() map[string]string {
 	all, sub := map[string]string{}, &s.subscriptions[resources.Listener]
 	sub.eachNamed(func(e *entry) {
 		all[e.name] = ""
-		if e.res != nil && !sub.hidden(e) {
+		if e.res != nil && !sub.hidden(e) && !sub.stays(e) {
 			all[e.name] = e.res.foreign
 		}
 	})

@@ -190,6 +190,78 @@ func TestTargets_SurviveAMove(t *testing.T) {
 	}
 }
 
+// routesNamed returns the route configuration in the last listener that the client receives for a target, or "".
+func (d *driver) routesNamed(t *testing.T, target string) string {
+	t.Helper()
+	manager := &hcmv3.HttpConnectionManager{}
+	for a := d.next(); a != nil; a = d.next() {
+		d.ack(a.typ)
+		if listener, ok := a.bodies[target].(*listenerv3.Listener); ok {
+			if err := listener.GetApiListener().GetApiListener().UnmarshalTo(manager); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return manager.GetRds().GetRouteConfigName()
+}
+
+func TestTargets_StayInTheirNamespace(t *testing.T) {
+	r, b := twoNamespaces(t)
+	inOther := func(in *pb.Instance) { in.Namespace = "other" }
+	r.Register(t, "web", 3, inOther)
+	b.publish()
+	own, token := resources.GRPCTargetName("other", "web"), testxds.ProxyToken("other")
+	expect := func(who string, d *driver, want string) {
+		t.Helper()
+		if got := d.routesNamed(t, "web"); got != want {
+			t.Errorf("%s gets the routes %q, want %q", who, got, want)
+		}
+	}
+	running, narrow := b.connectCaller("other", true), b.connectCaller("other", true).withToken(&token)
+	running.leadsTo(t, "web")
+	narrow.leadsTo(t, "web")
+	op, err := registry.DeregisterOp(r.View(), registry.ServiceOf("", "other", "web").Instance("3"), registry.Write{})
+	r.Write(t, op, err)
+	b.publish()
+	expect("a running client", running, own)
+	expect("a client without access to default", narrow, own)
+	if got := running.s.targetWarnings(r.View()); len(got) > 0 {
+		t.Errorf("a client that stays has the warnings %q", got)
+	}
+	fresh := b.connectCaller("other", true)
+	if got := fresh.leadsTo(t, "web"); got != "web" {
+		t.Errorf("a new client calls %q", got)
+	}
+
+	resume := func(server *bench, routes string) *driver {
+		d := server.connectCaller("other", true)
+		d.resumes = true
+		d.want(lds, "web")
+		d.nothing()
+		if routes != "" {
+			d.want(rds, routes)
+		}
+		return d
+	}
+	second := newBench(t, r)
+	moved := resume(second, own)
+	expect("a client from another server", moved, own)
+	expect("a client that had fallen back", resume(second, "web"), "web")
+	without := resume(second, "")
+	second.now = second.now.Add(second.limits.Gate)
+	expect("a client without routes", without, "web")
+
+	r.Deregister(t, "web", 1)
+	third := newBench(t, r)
+	expect("a client that had fallen back to a missing service", resume(third, "web"), "web")
+	expect("a client of two missing services", resume(third, own), own)
+
+	r.Register(t, "web", 3, inOther)
+	if got := moved.update(); got != "web.other" {
+		t.Errorf("after the service has returned, the routes lead to %q", got)
+	}
+}
+
 func TestTargets_AreBounded(t *testing.T) {
 	_, b := twoNamespaces(t)
 	req := &discoveryv3.DiscoveryRequest{TypeUrl: lds.URL()}
