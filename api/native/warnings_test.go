@@ -64,11 +64,13 @@ func TestRouteWarnings_ConnectionTLS(t *testing.T) {
 
 func TestRouteWarnings_GRPCClients(t *testing.T) {
 	const hidden = `match {headers {key: "user-agent" value: "a"}}`
+	const named = `match {headers {key: "user-agent" value: "grpc-go/1.0"}}`
 	for text, want := range map[string]string{
 		`hosts: "pay" service: "pay" match {methods: "POST" host_pattern: "pay"}`: "",
 		`hosts: "pay" answer {status: 403}`:                                       "",
 		`hosts: "pay" service: "pay" ` + hidden:                                   "because they cannot evaluate headers.user-agent",
-		`hosts: "pay" answer {status: 403} ` + hidden:                             "may refuse more of their calls",
+		`hosts: "pay" answer {status: 403} ` + hidden:                             "skip this route, because they cannot evaluate",
+		`hosts: "pay" answer {status: 403} ` + named:                              "may refuse more of their calls",
 		`hosts: "pay" backends {status: 403} match {except {paths: "/a"}}`:        "cannot evaluate except.paths, so",
 		`hosts: "pay" redirect {host: "a.example"}`:                               "fail with UNKNOWN",
 		`hosts: "pay" redirect {host: "a.example"} match {methods: "GET"}`:        "",

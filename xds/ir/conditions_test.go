@@ -53,6 +53,38 @@ func TestWarnings_OfPrioritiesAndListeners(t *testing.T) {
 }
 
 // A client that cannot evaluate a condition does not get the route.
+func TestConditions_RefuseGRPCCallsOnlyIfTheyCanBeTrue(t *testing.T) {
+	pattern := func(name, regex string) string {
+		return `header_patterns {key: "` + name + `" value: "` + regex + `"} `
+	}
+	except := func(name, regex string) string { return `except {` + pattern(name, regex) + `}` }
+	const agent = "user-agent"
+	for match, want := range map[string]bool{
+		pattern(agent, "(?i).*(bot|curl|python-requests).*"): false,
+		pattern(agent, ".*"):                                      true,
+		pattern(agent, ".*java.*"):                                true,
+		pattern(agent, "(?i)bot|GRPC-dotnet/.*"):                  true,
+		pattern(agent, ".+") + except(agent, "grpc-.*"):           false,
+		pattern(agent, ".*bot.*") + pattern("grpc-timeout", ".*"): false,
+		`headers {key: "user-agent" value: "BadBot"}`:             false,
+		`headers {key: "user-agent" value: "grpc-go/1.20.0"}`:     true,
+		except(agent, "Mozilla.*"):                                true,
+		except(agent, "grpc-go.*"):                                true,
+		except(agent, ".+"):                                       false,
+		pattern("te", ".*chunked.*"):                              false,
+		`headers {key: "te" value: "trailers"}`:                   true,
+		except("te", "trailers"):                                  false,
+		except("te", "gzip"):                                      true,
+		pattern("grpc-encoding", "gzip"):                          true,
+		except("grpc-timeout", ".*"):                              true,
+		pattern("x-key-bin", "a.*"):                               true,
+	} {
+		if got := callmatch.Used(parsedText(t, &pb.Route{}, `answer {status: 403} match {`+match+`}`)); got != want {
+			t.Errorf("%s: refuses calls: %t, want %t", match, got, want)
+		}
+	}
+}
+
 func TestConditions_OfSidecarsAndGRPCClients(t *testing.T) {
 	for text, want := range map[string][2]bool{
 		`priority: -1 match {starts_with: "/a"}`: {true, true},

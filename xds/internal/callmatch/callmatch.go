@@ -83,9 +83,29 @@ func Possible(r *pb.Route) bool {
 }
 
 // Used reports whether clients receive a route. One that refuses requests is used even without its unsupported
-// conditions, so that it refuses more calls rather than fewer.
+// conditions if those can be true for a call, so that it refuses more calls rather than fewer.
 func Used(r *pb.Route) bool {
-	return Possible(r) && (Refuses(r) || len(Of(r).Unsupported) == 0)
+	if !Possible(r) {
+		return false
+	}
+	m := r.GetMatch()
+	return len(Of(r).Unsupported) == 0 || Refuses(r) && mayAccept(m, "user-agent", userAgents...) && mayAccept(m, "te", "trailers")
+}
+
+// userAgents are the defaults of the libraries for Go, Python, Node and Java.
+var userAgents = []string{
+	"grpc-go/1.85.0", "grpc-python/1.85.0 grpc-c/56.0.0 (linux; chttp2)", "grpc-node-js/1.14.0", "grpc-java-netty/1.76.0",
+}
+
+// mayAccept reports whether the conditions on a header accept one of the values that the libraries send. A condition that
+// names gRPC may be meant for another version or library, so it counts as true.
+func mayAccept(m *pb.RouteMatch, name string, values ...string) bool {
+	exact, hasExact := m.GetHeaders()[name]
+	regex, hasRegex := m.GetHeaderPatterns()[name]
+	excepted, hasExcepted := m.GetExcept().GetHeaderPatterns()[name]
+	return strings.Contains(strings.ToLower(exact+" "+regex), "grpc") || slices.ContainsFunc(values, func(value string) bool {
+		return (!hasExact || value == exact) && (!hasRegex || Matches(regex, value)) && (!hasExcepted || !Matches(excepted, value))
+	})
 }
 
 // Refuses reports whether a route responds to all of its requests with an error.
