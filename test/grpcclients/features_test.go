@@ -31,11 +31,26 @@ var features = []feature{
 		`frontend {name: "second" service: "ports" addresses: "10.96.0.9" ports {port: 80} ports {port: 81 name: "admin"}}`,
 	}},
 	{name: "hosts of routes", calls: map[string]any{
-		"alias /a.B/C": "next1", "alias /x.Y/Z": "Unimplemented", "a.shop.example /a.B/C": "next1",
+		"alias /a.B/C": "next1", "a.shop.example /a.B/C": "next1",
 		"b.shop.example /a.B/C": "next1", "b.shop.example /x.Y/Z": "web1",
 	}, resources: []string{
 		`route {name: "alias" hosts: "alias" prefix: "/a.B/" service: "next"}`, `route {name: "wide" hosts: "*.shop.example" service: "next"}`,
 		`route {name: "narrow" hosts: "b.shop.example" prefix: "/x.Y/" service: "web"}`,
+	}},
+	{name: "routes for the host *", calls: map[string]any{
+		"api.example /a.B/C": "web1", "api.example /w.Deny/C": "PermissionDenied", "api.example /w.Next/C": "next1",
+		"api.example /x.Y/Z": "Unimplemented", "any.example /w.Deny/C": "PermissionDenied", "any.example /w.Next/C": "next1",
+		"web /w.Deny/C": "web1", "alias /w.Next/C": "Unavailable", // they do not take what could be the name of a service
+	}, resources: []string{
+		`route {name: "api" hosts: "api.example" prefix: "/a.B/" service: "web"}`,
+		`route {name: "all-deny" hosts: "*" prefix: "/w.Deny/" answer {status: 403}}`,
+		`route {name: "all-next" hosts: "*" prefix: "/w.Next/" service: "next"}`,
+	}},
+	{name: "refused user agents", calls: map[string]any{
+		"web /u.Any/C": "web1", "web /u.Named/C": "PermissionDenied", "any.example /w.Next/C": "next1",
+	}, resources: []string{
+		`route {name: "bots" hosts: ["web", "*"] priority: 1 match {header_patterns {key: "user-agent" value: ".*bot.*"}} answer {status: 403}}`,
+		`route {name: "named" hosts: "web" prefix: "/u.Named/" match {header_patterns {key: "user-agent" value: "grpc.*"}} answer {status: 403}}`,
 	}},
 	{name: "paths", calls: map[string]any{
 		"web /shop.Cart/Get": "next1", "web /shop.Carts/Get": "web1", "web /shop.Pay/Get": "next1", "web /shop.Pay/GetAll": "web1",
@@ -62,6 +77,24 @@ var features = []feature{
 		`route {name: "exact" hosts: "web" prefix: "/h.Exact/" match {headers {key: "x-user" value: "ann"}} service: "next"}`,
 		`route {name: "is" hosts: "web" prefix: "/h.Is/" match {header_patterns {key: "x-user" value: "ann|bob"}} service: "next"}`,
 		`route {name: "not" hosts: "web" prefix: "/h.Not/" match {except {header_patterns {key: "x-user" value: "ann|bob"}}} service: "next"}`,
+	}},
+	{name: "content type", calls: map[string]any{
+		"web /c.Is/C": "PermissionDenied", "web /c.Not/C": "web1", "web /c.Web/C": "web1",
+	}, resources: []string{
+		`route {name: "c-is" hosts: "web" prefix: "/c.Is/" answer {status: 403}
+			match {header_patterns {key: "content-type" value: "application/grpc.*"}}}`,
+		`route {name: "c-not" hosts: "web" prefix: "/c.Not/" answer {status: 403}
+			match {except {header_patterns {key: "content-type" value: "application/grpc.*"}}}}`,
+		`route {name: "c-web" hosts: "web" prefix: "/c.Web/" answer {status: 403}
+			match {headers {key: "content-type" value: "application/grpc-web"}}}`,
+	}},
+	{name: "conditions on :path", calls: map[string]any{
+		"web /p.Query/C": "web1", "web.staging /p.Deny/Open": "web1", "web.staging /p.Deny/C": "PermissionDenied",
+	}, resources: []string{
+		`route {name: "p-query" hosts: "web" prefix: "/p.Query/" answer {status: 403}
+			match {header_patterns {key: ":path" value: ".*[?]debug.*"}}}`,
+		`route {name: "p-deny" hosts: "web.staging" priority: -2 prefix: "/p.Deny/" answer {status: 403}
+			match {except {header_patterns {key: ":path" value: "/p\\.Deny/Open"}}}}`,
 	}},
 	{name: "responses", calls: map[string]any{
 		"web /s.Deny/Get": "PermissionDenied", "web /s.Deny/Open": "web1", "web /s.Ok/C": "Unknown", "web /s.Moved/C": "Unknown",

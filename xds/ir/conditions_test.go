@@ -77,6 +77,8 @@ func TestConditions_RefuseGRPCCallsOnlyIfTheyCanBeTrue(t *testing.T) {
 		except("te", "gzip"):                                      true,
 		pattern("grpc-encoding", "gzip"):                          true,
 		except("grpc-timeout", ".*"):                              true,
+		pattern(":path", "(/a[?]b|.*[?]c)+"):                      false,
+		pattern(":path", "/a([?].*)?|/b[?]"):                      true,
 		pattern("x-key-bin", "a.*"):                               true,
 	} {
 		if got := callmatch.Used(parsedText(t, &pb.Route{}, `answer {status: 403} match {`+match+`}`)); got != want {

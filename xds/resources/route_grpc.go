@@ -44,7 +44,7 @@ func (t callTable) encode(name string, routes []ir.Route) (*Resource, error) {
 		if r.MatchesAll() { // clients would wait for the clusters of later entries
 			reversed = nil
 		}
-		exempt := exemptions(r.Rule.GetMatch().GetExcept().GetPaths(), reversed)
+		exempt := exemptions(callmatch.Of(r.Rule).ExceptPaths, reversed)
 		for _, m := range slices.Backward(callMatches(r)) {
 			reversed = append(reversed, withMatch(shared, m))
 		}

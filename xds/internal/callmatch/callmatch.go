@@ -10,6 +10,7 @@ package callmatch
 import (
 	"maps"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -23,6 +24,8 @@ import (
 const (
 	pathHeader      = ":path"
 	authorityHeader = ":authority"
+	// typeHeader is constant for a client (gRFC A28), but missing when grpc-go selects the route.
+	typeHeader = "content-type"
 	// maxExceptedHeaders bounds the entries of a route, which double with each excepted header.
 	maxExceptedHeaders = 4
 )
@@ -33,6 +36,8 @@ type Conditions struct {
 	Path string
 	// Headers, Patterns and ExceptPatterns are the conditions on metadata, by name.
 	Headers, Patterns, ExceptPatterns map[string]string
+	// ExceptPaths are expressions for the excepted paths, which are also in Unsupported.
+	ExceptPaths []string
 	// Unsupported names the fields of the match that a client cannot evaluate.
 	Unsupported []string
 }
@@ -45,6 +50,7 @@ func Of(r *pb.Route) (c Conditions) {
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			switch {
 			case name == authorityHeader: // see MatchesTarget
+			case name == typeHeader: // see Possible
 			case name == pathHeader && field == "header_patterns" && matchesEveryPath(r):
 				c.Path = all[name]
 			case isHidden(name), field == "except.header_patterns" && len(kept) == maxExceptedHeaders:
@@ -58,8 +64,11 @@ func Of(r *pb.Route) (c Conditions) {
 	c.Headers = visible("headers", m.GetHeaders())
 	c.Patterns = visible("header_patterns", m.GetHeaderPatterns())
 	c.ExceptPatterns = visible("except.header_patterns", m.GetExcept().GetHeaderPatterns())
-	if len(m.GetExcept().GetPaths()) > 0 {
+	if c.ExceptPaths = m.GetExcept().GetPaths(); len(c.ExceptPaths) > 0 {
 		c.Unsupported = append(c.Unsupported, "except.paths")
+	}
+	if regex, ok := m.GetExcept().GetHeaderPatterns()[pathHeader]; ok {
+		c.ExceptPaths = append(slices.Clip(c.ExceptPaths), regex)
 	}
 	return c
 }
@@ -78,8 +87,27 @@ func isHidden(name string) bool {
 func Possible(r *pb.Route) bool {
 	m := r.GetMatch()
 	allowsPost := len(m.GetMethods()) == 0 || slices.Contains(m.GetMethods(), "POST")
-	return allowsPost && !slices.Contains(m.GetExcept().GetMethods(), "POST") &&
+	if regex, ok := m.GetHeaderPatterns()[pathHeader]; ok {
+		if re, err := syntax.Parse(regex, syntax.Perl); err == nil && needsQuery(re) {
+			return false
+		}
+	}
+	return allowsPost && !slices.Contains(m.GetExcept().GetMethods(), "POST") && accepts(m, typeHeader, "application/grpc") &&
 		len(m.GetQuery())+len(m.GetQueryPatterns()) == 0 && !wording.OnlyAtEdges(r)
+}
+
+// needsQuery reports whether an expression is known to match only texts with a question mark.
+func needsQuery(re *syntax.Regexp) bool {
+	switch re.Op {
+	case syntax.OpLiteral:
+		return slices.Contains(re.Rune, '?')
+	case syntax.OpConcat, syntax.OpCapture, syntax.OpPlus:
+		return slices.ContainsFunc(re.Sub, needsQuery)
+	case syntax.OpAlternate:
+		return !slices.ContainsFunc(re.Sub, func(sub *syntax.Regexp) bool { return !needsQuery(sub) })
+	default:
+		return false
+	}
 }
 
 // Used reports whether clients receive a route. One that refuses requests is used even without its unsupported
@@ -100,12 +128,16 @@ var userAgents = []string{
 // mayAccept reports whether the conditions on a header accept one of the values that the libraries send. A condition that
 // names gRPC may be meant for another version or library, so it counts as true.
 func mayAccept(m *pb.RouteMatch, name string, values ...string) bool {
+	return strings.Contains(strings.ToLower(m.GetHeaders()[name]+" "+m.GetHeaderPatterns()[name]), "grpc") ||
+		slices.ContainsFunc(values, func(value string) bool { return accepts(m, name, value) })
+}
+
+// accepts evaluates the conditions on a header.
+func accepts(m *pb.RouteMatch, name, value string) bool {
 	exact, hasExact := m.GetHeaders()[name]
 	regex, hasRegex := m.GetHeaderPatterns()[name]
 	excepted, hasExcepted := m.GetExcept().GetHeaderPatterns()[name]
-	return strings.Contains(strings.ToLower(exact+" "+regex), "grpc") || slices.ContainsFunc(values, func(value string) bool {
-		return (!hasExact || value == exact) && (!hasRegex || Matches(regex, value)) && (!hasExcepted || !Matches(excepted, value))
-	})
+	return (!hasExact || value == exact) && (!hasRegex || Matches(regex, value)) && (!hasExcepted || !Matches(excepted, value))
 }
 
 // Refuses reports whether a route responds to all of its requests with an error.
@@ -121,13 +153,7 @@ func MatchesTarget(r *pb.Route, target string) bool {
 	if regex := m.GetHostPattern(); regex != "" && !matchesHost(regex) {
 		return false
 	}
-	if regex, ok := m.GetHeaderPatterns()[authorityHeader]; ok && !Matches(regex, target) {
-		return false
-	}
-	if regex, ok := m.GetExcept().GetHeaderPatterns()[authorityHeader]; ok && Matches(regex, target) {
-		return false
-	}
-	return !slices.ContainsFunc(m.GetExcept().GetHostPatterns(), matchesHost)
+	return accepts(m, authorityHeader, target) && !slices.ContainsFunc(m.GetExcept().GetHostPatterns(), matchesHost)
 }
 
 // Matches reports whether an expression matches an entire text. An invalid one matches nothing.
