@@ -7,5 +7,5 @@ import "testing"
 func TestRealGRPCClients_FeaturesInNodeAndJava(t *testing.T) { testFeatures(t, "node", "java") }
 
 func TestRealGRPCClients_LikeEnvoyInAllLanguages(t *testing.T) {
-	testLikeEnvoy(t, 12, "grpc-go", "python", "node", "java")
+	testLikeEnvoy(t, 12, allLanguages...)
 }

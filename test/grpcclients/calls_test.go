@@ -115,18 +115,20 @@ func programCaller(t *testing.T, bootstrap string, command ...string) caller {
 	}
 }
 
-// mesh is a region whose clients are in the namespace staging.
+// mesh is a region, and the namespace of its clients.
 type mesh struct {
 	region
-	t      *testing.T
-	binary string
+	t                 *testing.T
+	binary, namespace string
+	// flags are the credential of commands, and proxyFlags what a bootstrap needs besides.
+	flags, proxyFlags []string
 }
 
 func startMesh(t *testing.T) mesh {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
-	m := mesh{t: t, binary: serverBinary(t)}
+	m := mesh{t: t, binary: serverBinary(t), namespace: "staging"}
 	m.region = startRegion(t.Context(), t, newGroup(t), m.binary, "")
 	m.run("namespace", "create", "staging")
 	return m
@@ -134,19 +136,22 @@ func startMesh(t *testing.T) mesh {
 
 func (m mesh) run(args ...string) string {
 	m.t.Helper()
-	out, err := exec.CommandContext(m.t.Context(), m.binary, append(args, "--server", m.address)...).CombinedOutput()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(m.t.Context(), m.binary, slices.Concat(args, m.flags, []string{"--server", m.address})...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
 	if err != nil {
-		m.t.Fatalf("%v: %v: %s", args, err, out)
+		m.t.Fatalf("%v: %v: %s", args, err, &stderr)
 	}
 	return string(out)
 }
 
-// put writes a resource in the text format, by default to the namespace staging.
+// put writes a resource in the text format, by default to the namespace of the clients.
 func (m mesh) put(format string, args ...any) {
 	m.t.Helper()
 	text, r := fmt.Sprintf(format, args...), &pb.Resource{}
 	if !strings.Contains(text, `{namespace:`) {
-		text = strings.Replace(text, "{", `{namespace: "staging" `, 1)
+		text = strings.Replace(text, "{", fmt.Sprintf("{namespace: %q ", m.namespace), 1)
 	}
 	if err := prototext.Unmarshal([]byte(strings.ReplaceAll(text, "kind: ", "kind: TARGET_KIND_")), r); err != nil {
 		m.t.Fatalf("%s: %v", text, err)
@@ -179,7 +184,11 @@ func (m mesh) add(i *pb.Instance) {
 
 // client starts a gRPC client with a new bootstrap.
 func (m mesh) client(t *testing.T, language string) caller {
-	bootstrap := writeBootstrap(t.Context(), t, m.binary, strings.TrimSpace, "--server", m.address, "-n", "staging")
+	flags := slices.Concat(m.flags, m.proxyFlags, []string{"--server", m.address, "-n", m.namespace})
+	return startClient(t, language, writeBootstrap(t.Context(), t, m.binary, strings.TrimSpace, flags...))
+}
+
+func startClient(t *testing.T, language, bootstrap string) caller {
 	switch language {
 	case "grpc-go":
 		text, readErr := os.ReadFile(bootstrap)
@@ -207,7 +216,8 @@ func (m mesh) client(t *testing.T, language string) caller {
 // sidecar starts an Envoy, and returns a caller that sends each target to it as the authority.
 func (m mesh) sidecar() caller {
 	listen := testxds.LocalAddress(testxds.FreePort(m.t))
-	bootstrap := m.run("proxy", "bootstrap", "envoy", "--role", "sidecar", "--services", "all", "--listen", listen, "-n", "staging")
+	args := []string{"proxy", "bootstrap", "envoy-" + m.namespace, "--role", "sidecar", "--services", "all", "--listen", listen}
+	bootstrap := m.run(slices.Concat(args, m.proxyFlags, []string{"-n", m.namespace})...)
 	procs.RunEnvoy(m.t, testxds.EnvoyBinary(m.t), bootstrap)
 	wait.For(m.t, testxds.Patience, "Envoy to listen", func() bool {
 		conn, err := net.Dial("tcp", listen)

@@ -24,10 +24,10 @@ import (
 )
 
 // startRelay starts `agent xds` on a socket, and returns the bootstrap of a client.
-func startRelay(ctx context.Context, t *testing.T, group *procs.Group, binary string, flags ...string) string {
+func startRelay(ctx context.Context, t *testing.T, group *procs.Group, binary, namespace string, flags ...string) string {
 	t.Helper()
-	address := "unix:" + filepath.Join(group.Dir, "xds.sock")
-	p, err := group.Start("relay", append([]string{binary, "agent", "xds", "--listen", address}, flags...)...)
+	address := "unix:" + filepath.Join(group.Dir, namespace+".sock")
+	p, err := group.Start("relay-"+namespace, append([]string{binary, "agent", "xds", "--listen", address, "-n", namespace}, flags...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func startRelay(ctx context.Context, t *testing.T, group *procs.Group, binary st
 	if err := procs.WaitUntil(ctx, "the relay", func(context.Context) bool { return strings.Contains(p.Tail(), "started") }, p); err != nil {
 		t.Fatal(err)
 	}
-	return writeBootstrap(ctx, t, binary, func(text string) string { return text }, "--relay", address)
+	return writeBootstrap(ctx, t, binary, func(text string) string { return text }, "--relay", address, "-n", namespace)
 }
 
 func (r region) awaitClient(ctx context.Context, t *testing.T, limit time.Duration) {
@@ -64,9 +64,9 @@ func (r region) acceptsGuestsOf(ctx context.Context, origin string) bool {
 	return err == nil
 }
 
-// Every library reaches servers with TLS through the relay, which leaves one that hangs and reads its certificate again.
-func TestRealGRPCClients_RelayLeavesAHungServerWithTLS(t *testing.T) {
-	binary, dir := serverBinary(t), t.TempDir()
+// issueCertificates returns a directory with the certificates for startSecure.
+func issueCertificates(t *testing.T, binary string) string {
+	dir := t.TempDir()
 	for _, args := range [][]string{
 		{"ca"}, {"issue", "n1", "--host", "127.0.0.1"}, {"issue", "ops.test"}, {"issue", "client.test"}, {"issue", "nobody.test"},
 	} {
@@ -74,6 +74,44 @@ func TestRealGRPCClients_RelayLeavesAHungServerWithTLS(t *testing.T) {
 			t.Fatalf("tls %s: %v: %s", args[0], err, out)
 		}
 	}
+	return dir
+}
+
+// startTwoRegions starts dc1 and dc2. control runs a subcommand of `dev` for dc1.
+func startTwoRegions(ctx context.Context, t *testing.T, group *procs.Group, binary string) (own, other region, control func(string)) {
+	offset, err := procs.FreeDevOffset(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dev, err := group.Start("dev", binary, "dev", "--regions", "2", "--port-offset", strconv.Itoa(offset))
+	if err == nil {
+		err = procs.WaitUntil(ctx, "dev", func(context.Context) bool { return strings.Contains(dev.Tail(), "\nready in ") }, dev)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := func(port int) string { return "127.0.0.1:" + strconv.Itoa(port+offset) }
+	control = func(action string) {
+		if out, err := exec.CommandContext(ctx, binary, "dev", action, "dc1", "--admin", at(8505)).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", action, err, out)
+		}
+	}
+	regions := []region{{address: at(8502)}, {address: at(8512)}}
+	for n := range regions {
+		conns, err := procs.Dial(regions[n].address, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conns[0].Close() })
+		regions[n].conn = conns[0]
+	}
+	return regions[0], regions[1], control
+}
+
+// Every library reaches servers with TLS through the relay, which leaves one that hangs and reads its certificate again.
+func TestRealGRPCClients_RelayLeavesAHungServerWithTLS(t *testing.T) {
+	binary := serverBinary(t)
+	dir := issueCertificates(t, binary)
 	each(t, func(t *testing.T, command []string) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
@@ -92,7 +130,7 @@ func TestRealGRPCClients_RelayLeavesAHungServerWithTLS(t *testing.T) {
 		first := backend(t, "b1")
 		left.register(ctx, t, "b1", first)
 		other.register(ctx, t, "b1", first)
-		bootstrap := startRelay(ctx, t, group, binary,
+		bootstrap := startRelay(ctx, t, group, binary, "default",
 			"--server", left.address+","+other.address, "--ca", filepath.Join(dir, "ca.pem"), "--cert", cert, "--key", key)
 		present("nobody.test")
 		w := watch(ctx, t, command, bootstrap)
@@ -121,35 +159,9 @@ func TestRealGRPCClients_RelayFailsOverBetweenRegions(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer cancel()
 		group := newGroup(t)
-		offset, err := procs.FreeDevOffset(2)
-		if err != nil {
-			t.Fatal(err)
-		}
-		dev, err := group.Start("dev", binary, "dev", "--regions", "2", "--port-offset", strconv.Itoa(offset))
-		if err == nil {
-			err = procs.WaitUntil(ctx, "dev", func(context.Context) bool { return strings.Contains(dev.Tail(), "\nready in ") }, dev)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		at := func(port int) string { return "127.0.0.1:" + strconv.Itoa(port+offset) }
-		control := func(action string) {
-			if out, err := exec.CommandContext(ctx, binary, "dev", action, "dc1", "--admin", at(8505)).CombinedOutput(); err != nil {
-				t.Fatalf("%s: %v: %s", action, err, out)
-			}
-		}
-		regions := []region{{address: at(8502)}, {address: at(8512)}}
-		for n := range regions {
-			conns, err := procs.Dial(regions[n].address, 1)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conns[0].Close()
-			regions[n].conn = conns[0]
-		}
-		own, other := regions[0], regions[1]
+		own, other, control := startTwoRegions(ctx, t, group, binary)
 		own.register(ctx, t, "b1", backend(t, "b1"))
-		w := watch(ctx, t, command, startRelay(ctx, t, group, binary, "--server", "dc1="+own.address+",dc2="+other.address))
+		w := watch(ctx, t, command, startRelay(ctx, t, group, binary, "default", "--server", "dc1="+own.address+",dc2="+other.address))
 		w.until("b1", 30*time.Second)
 		own.awaitClient(ctx, t, time.Second)
 
