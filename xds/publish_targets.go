@@ -146,7 +146,9 @@ func (p *publisher) buildTarget(b *batch, t *callTarget) {
 	}
 	own, err := resources.GRPCTargetListener(t.name, key)
 	res := own
-	if err == nil && r.Foreign != "" {
+	if err == nil && r.Inline != nil { // only the listener is hidden from clients that may not see the other namespace
+		res, err = resources.GRPCInlineListener(t.name, r.Inline)
+	} else if err == nil && r.Foreign != "" {
 		res, err = resources.GRPCTargetListener(t.name, r.Foreign)
 	}
 	if p.put(b, resources.Listener)(res, err) {
@@ -194,7 +196,8 @@ func (q *preview) visitTargets(s *session, visit func(kind, name string)) {
 		before, old := t.resolved, s.published(resources.Route, resources.GRPCTargetName(t.namespace, t.name))
 		t.resolved = q.mesh.Resolve(q.view, t.namespace, t.name)
 		if t.resolved.Same(before) ||
-			t.resolved.Foreign == before.Foreign && old != nil && same(old)(resources.GRPCTargetRoutes(t.namespace, t.name, t.routes())) {
+			t.resolved.Foreign == before.Foreign && t.resolved.Inline == nil && before.Inline == nil &&
+				old != nil && same(old)(resources.GRPCTargetRoutes(t.namespace, t.name, t.routes())) {
 			continue
 		}
 		name := ir.PlainHost(t.name)

@@ -56,6 +56,9 @@ func (d *driver) leadsTo(t *testing.T, target string) string {
 	if err := listener.GetApiListener().GetApiListener().UnmarshalTo(manager); err != nil {
 		t.Fatal(err)
 	}
+	if inline := manager.GetRouteConfig(); inline != nil {
+		return clustersOf(inline)
+	}
 	routes, _ := fetch(rds, manager.GetRds().GetRouteConfigName()).(*routev3.RouteConfiguration)
 	return clustersOf(routes)
 }
@@ -115,6 +118,30 @@ func TestTargets_OlderBootstrapsKeepTheirMeaning(t *testing.T) {
 		if _, _, isTarget := resources.ParseGRPCTargetName(name); isTarget || len(ks.targets) > 0 {
 			t.Errorf("%s and %d targets remain without clients", name, len(ks.targets))
 		}
+	}
+}
+
+func TestTargets_NoSpellingAvoidsARefusal(t *testing.T) {
+	r, b := twoNamespaces(t)
+	r.Resource(t, `service {name: "web" ports {name: "admin" port: 7001}}`)
+	r.Register(t, "db", 3)
+	refuse := func(name, namespace, host string) {
+		r.Routing(t, name, &pb.Route{Namespace: namespace, Hosts: []string{host}, Prefix: "/a.Admin/", Answer: &pb.Answer{Status: 403}})
+	}
+	refuse("short", "default", "web")
+	refuse("long", "default", "db.default")
+	refuse("foreign", "default", "db.other")
+	b.publish()
+	for _, tt := range [][3]string{
+		{"default", "web:7001", "web.default.admin"}, {"other", "web:7001", "web.default.admin"},
+		{"default", "web.default.svc.cluster.local:7001", "web.default.admin"}, {"other", "web.default.svc:7001", "web.default.admin"},
+		{"other", "db.default", "db"}, {"default", "db.other", "db.other"},
+	} {
+		d := b.connectCaller(tt[0], true)
+		if got, want := d.leadsTo(t, tt[1]), resources.GRPCStandIn+" "+tt[2]; got != want {
+			t.Errorf("%v: leads to %q, want %q", tt, got, want)
+		}
+		d.disconnect()
 	}
 }
 

@@ -17,13 +17,16 @@ type Resolution struct {
 	Routes []Route
 	// Foreign is a cluster outside that namespace, whose own routes apply instead; see Calls.
 	Foreign string
+	// Inline replaces the routes of Foreign, if the name has others.
+	Inline []Route
 	// Service is the name of the service whose port numbers the result may depend on, in any namespace.
 	Service string
 }
 
 // Same reports whether two resolutions lead to the same.
 func (r Resolution) Same(o Resolution) bool {
-	return r.Foreign == o.Foreign && (r.Routes == nil) == (o.Routes == nil) && slices.EqualFunc(r.Routes, o.Routes, Route.Same)
+	return r.Foreign == o.Foreign && (r.Routes == nil) == (o.Routes == nil) && slices.EqualFunc(r.Routes, o.Routes, Route.Same) &&
+		slices.EqualFunc(r.Inline, o.Inline, Route.Same)
 }
 
 // MatchesAll reports whether a route matches every request, so that later routes get none.
@@ -40,28 +43,62 @@ func (m *Mesh) Resolve(v *registry.View, namespace, target string) (r Resolution
 		}
 		r.Service, _, _ = strings.Cut(host, ".")
 	}
-	own, isOwn := m.clusterNamed(v, namespace, host, uint16(number))
-	byName, _ := m.clusterAt(namespace, host)
-	otherPort := isOwn && byName.Name != "" && byName.Name != own.Name
-	if ns := m.namespaces[namespace]; ns != nil && ns.hosts[host] != nil && !otherPort {
-		h, _ := m.Host(RoleSidecar, namespace, host)
-		if r.Routes = append([]Route{}, h.Routes...); isOwn && !coverAll(r.Routes) {
-			r.Routes = append(r.Routes, ToCluster(own))
-		}
+	if own, isOwn := m.clusterNamed(v, namespace, host, uint16(number)); isOwn {
+		r.Routes = m.callsTo(host, own)
 		return r
 	}
-	switch {
-	case isOwn && byName.Name == own.Name:
-		r.Routes = []Route{ToCluster(own)}
-	case isOwn: // as in a transparent sidecar, where DNS resolves the name
-		h, _, _ := m.HostByAddress(namespace, own.Name)
-		r.Routes = h.Routes
-	default:
-		if r.Foreign = m.foreignCluster(v, host, uint16(number)); r.Foreign == "" {
-			r.Routes = m.wildcardRoutes(namespace, host)
+	var routes []Route
+	if ns := m.namespaces[namespace]; ns != nil && ns.hosts[host] != nil {
+		h, _ := m.Host(RoleSidecar, namespace, host)
+		routes = append([]Route{}, h.Routes...)
+	}
+	if routes == nil || strings.Contains(host, ".") && !coverAll(routes) {
+		r.Foreign = m.foreignCluster(v, host, uint16(number))
+	}
+	switch c := m.clusters[r.Foreign]; {
+	case r.Foreign != "":
+		theirs := m.Calls(c)
+		if c.Region == "" && (m.hasHost(c.Service.Namespace, host) || !m.hasHost(c.Service.Namespace, c.Name)) {
+			theirs = m.callsTo(host, c)
 		}
+		if all := append(routes, theirs...); !slices.EqualFunc(all, m.Calls(c), Route.Same) {
+			r.Inline = all
+		}
+	case routes != nil:
+		r.Routes = routes
+	default:
+		r.Routes = m.wildcardRoutes(namespace, host)
 	}
 	return r
+}
+
+func (m *Mesh) hasHost(namespace, name string) bool {
+	ns := m.namespaces[namespace]
+	return ns != nil && ns.hosts[name] != nil
+}
+
+// callsTo returns the routes that the namespace of a cluster has for a host that leads to it. Sidecars ignore the number of a
+// port. So a host that they do not know by itself gets the routes of the port's name, or else of the service's.
+func (m *Mesh) callsTo(host string, c Cluster) []Route {
+	namespace, names := c.Service.Namespace, []string{host}
+	if byName, _ := m.clusterAt(namespace, host); byName.Name != c.Name {
+		names = slices.Concat(names, m.domainsOf(c), m.domainsOf(Cluster{Service: c.Service}))
+	}
+	at := slices.IndexFunc(names, func(name string) bool { return m.hasHost(namespace, name) })
+	if at < 0 {
+		return []Route{ToCluster(c)}
+	}
+	h, _ := m.Host(RoleSidecar, namespace, names[at])
+	routes := slices.Clone(h.Routes)
+	for n := range routes {
+		if routes[n].Rule == nil {
+			routes[n] = ToCluster(c)
+		}
+	}
+	if !coverAll(routes) {
+		routes = append(routes, ToCluster(c))
+	}
+	return routes
 }
 
 // clusterNamed returns the cluster of a namespace that a host and a port number name. Besides the names of sidecars,

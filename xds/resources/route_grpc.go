@@ -32,6 +32,14 @@ type callTable struct {
 }
 
 func (t callTable) encode(name string, routes []ir.Route) (*Resource, error) {
+	config, err := t.build(name, routes)
+	if err != nil {
+		return nil, err
+	}
+	return encode(Route, name, config)
+}
+
+func (t callTable) build(name string, routes []ir.Route) (*routev3.RouteConfiguration, error) {
 	var reversed []*routev3.Route // an exception depends on the entries after its route
 	for _, r := range slices.Backward(routes) {
 		if !callmatch.Used(r.Rule) || !callmatch.MatchesTarget(r.Rule, t.target) {
@@ -52,7 +60,7 @@ func (t callTable) encode(name string, routes []ir.Route) (*Resource, error) {
 	}
 	slices.Reverse(reversed)
 	vh := &routev3.VirtualHost{Name: name, Domains: []string{"*"}, Routes: reversed}
-	return encode(Route, name, &routev3.RouteConfiguration{Name: name, VirtualHosts: []*routev3.VirtualHost{vh}})
+	return &routev3.RouteConfiguration{Name: name, VirtualHosts: []*routev3.VirtualHost{vh}}, nil
 }
 
 func withMatch(entry *routev3.Route, m *routev3.RouteMatch) *routev3.Route {

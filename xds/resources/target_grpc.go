@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/envoyconf"
@@ -43,6 +44,24 @@ func GRPCTargetListener(target, routes string) (*Resource, error) {
 	if err != nil {
 		return nil, err
 	}
+	return targetListener(target, manager)
+}
+
+// GRPCInlineListener returns a listener that contains the routes for a target.
+func GRPCInlineListener(target string, routes []ir.Route) (*Resource, error) {
+	manager, err := managerFor("", target)
+	if err != nil {
+		return nil, err
+	}
+	config, err := callTable{target: target, standIn: GRPCStandIn}.build(target, routes)
+	if err != nil {
+		return nil, err
+	}
+	manager.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: config}
+	return targetListener(target, manager)
+}
+
+func targetListener(target string, manager *hcmv3.HttpConnectionManager) (*Resource, error) {
 	api, err := envoyconf.Pack(manager)
 	if err != nil {
 		return nil, err
