@@ -36,10 +36,11 @@ type tenantResources struct {
 	// target whose listener was removed, and the last instance of a service may be gone for only a second. Without
 	// endpoints a call fails just as fast.
 	retains bool
+	kind    clientKind
 }
 
 func newTenantResources(kind clientKind) *tenantResources {
-	tr := &tenantResources{retains: kind.grpc(), secretUsers: map[string][]secretUser{}}
+	tr := &tenantResources{retains: kind.grpc(), kind: kind, secretUsers: map[string][]secretUser{}}
 	for t := range tr.tables {
 		tr.tables[t] = table{entries: map[string]*entry{}}
 	}
@@ -64,7 +65,7 @@ func (tr *tenantResources) entryFor(t resources.Type, name string) (*entry, erro
 	}
 	e := &entry{name: name}
 	if t == resources.Endpoint {
-		none, err := resources.NoEndpoints(name)
+		none, err := tr.kind.noEndpoints(name)
 		if err != nil {
 			return nil, err
 		}
@@ -323,7 +324,7 @@ func (p *publication) drop(d drop) bool {
 
 // empty replaces deleted endpoints by an explicit empty assignment.
 func (p *publication) empty(e *entry) {
-	none, err := resources.NoEndpoints(e.name)
+	none, err := p.tenant.kind.noEndpoints(e.name)
 	if err != nil {
 		return
 	}

@@ -199,7 +199,8 @@ func (q *preview) visitCalls(s *session, visit func(kind, name string)) {
 		c, exists := q.mesh.Cluster(name)
 		switch {
 		case !s.calls(name), cluster == nil && !exists:
-		case cluster == nil || !exists || !same(cluster)(resources.GRPCCluster(c, s.client.kind() == goClients)) || routes != nil && !same(routes)(resources.GRPCRoutes(c, q.mesh.Calls(c))):
+		case cluster == nil || !exists || !same(cluster)(resources.GRPCCluster(c, s.client.kind() == goClients)) ||
+			routes != nil && !same(routes)(resources.GRPCRoutes(c, s.client.kind().calls(q.mesh.Calls(c)))):
 			visit("service", serviceText(name))
 		}
 	}

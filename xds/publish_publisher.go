@@ -329,7 +329,7 @@ func (p *publisher) cluster(b *batch, ks *kindState, m *ir.Mesh, c ir.Cluster) {
 	}
 	if p.isProxyless(ks) || p.put(b, resources.Cluster)(resources.GRPCCluster(c, ks.kind == goClients)) { // see meshClusters
 		ks.clusters[c.Name] = true
-		p.put(b, resources.Route)(resources.GRPCRoutes(c, m.Calls(c)))
+		p.put(b, resources.Route)(resources.GRPCRoutes(c, ks.kind.calls(m.Calls(c))))
 		p.put(b, resources.Listener)(resources.GRPCListener(c))
 	}
 }
@@ -345,7 +345,9 @@ const minParallelBuilds = 8
 // others.
 func (p *publisher) endpoints(b *batch, ks *kindState, all []*ir.Endpoints) {
 	build := resources.EnvoyEndpoints
-	if ks.kind.grpc() {
+	if ks.kind == javaClients {
+		build = resources.JavaEndpoints
+	} else if ks.kind.grpc() {
 		build = resources.GRPCEndpoints
 	}
 	built, errs := make([]*resources.Resource, len(all)), make([]error, len(all))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"supercluster/registry"
 	"supercluster/xds/ir"
@@ -16,6 +17,7 @@ import (
 // resources.GRPCTargetName, because the name of the listener has another meaning in each namespace.
 type callTarget struct {
 	namespace, name string
+	kind            clientKind
 	clients         int
 	resolved        ir.Resolution
 	// held is set once a client may have its routes. They then stay published: see tenantResources.retains.
@@ -55,7 +57,7 @@ func (h *targetHolder) add(names []string, resumed bool) {
 		}
 		t := ks.targets[key]
 		if t == nil {
-			t = &callTarget{namespace: h.namespace, name: name, resolved: h.mesh.Resolve(p.view, h.namespace, name)}
+			t = &callTarget{namespace: h.namespace, name: name, kind: ks.kind, resolved: h.mesh.Resolve(p.view, h.namespace, name)}
 		}
 		if t.clients == 0 || resumed && !t.held {
 			t.held = resumed
@@ -94,7 +96,7 @@ func (h *targetHolder) release() {
 func (p *publisher) callRoutes(b *batch, m *ir.Mesh, ks *kindState, d ir.Diff) {
 	for _, change := range d.Hosts {
 		for _, c := range m.Called(change) {
-			p.put(b, resources.Route)(resources.GRPCRoutes(c, m.Calls(c)))
+			p.put(b, resources.Route)(resources.GRPCRoutes(c, ks.kind.calls(m.Calls(c))))
 		}
 	}
 	p.stepTargets(b, m, ks, func(*callTarget) bool { return true })
@@ -134,7 +136,7 @@ func (p *publisher) buildTarget(b *batch, t *callTarget) {
 	fallsBack := r.Routes == nil && isService && !strings.Contains(host, ".") && t.namespace != registry.DefaultNamespace
 	// The routes are built even if the listener names others, since some clients keep them: see subscription.stays.
 	t.held = t.held || r.Routes != nil || fallsBack && r.Foreign != ""
-	if t.held && p.put(b, resources.Route)(resources.GRPCTargetRoutes(t.namespace, t.name, t.routes())) {
+	if t.held && p.put(b, resources.Route)(resources.GRPCTargetRoutes(t.namespace, t.name, t.kind.calls(t.routes()))) {
 		b.puts[len(b.puts)-1].host = &hostSource{host: ir.Host{Routes: r.Routes}}
 	}
 	if fallsBack && t.held { // even while default lacks the service, or its clients would get the own routes and stay
@@ -147,7 +149,7 @@ func (p *publisher) buildTarget(b *batch, t *callTarget) {
 	own, err := resources.GRPCTargetListener(t.name, key)
 	res := own
 	if err == nil && r.Inline != nil { // only the listener is hidden from clients that may not see the other namespace
-		res, err = resources.GRPCInlineListener(t.name, r.Inline)
+		res, err = resources.GRPCInlineListener(t.name, t.kind.calls(r.Inline))
 	} else if err == nil && r.Foreign != "" {
 		res, err = resources.GRPCTargetListener(t.name, r.Foreign)
 	}
@@ -159,6 +161,19 @@ func (p *publisher) buildTarget(b *batch, t *callTarget) {
 			listener.as.own = encodedOf(own)
 		}
 	}
+}
+
+// calls adapts routes to a library. The C core ends a call 1 to 2 s before the timeout of its route, so that a short one would
+// fail every call.
+func (k clientKind) calls(routes []ir.Route) []ir.Route {
+	if k != coreClients {
+		return routes
+	}
+	routes = slices.Clone(routes)
+	for n := range routes {
+		routes[n].ExtraTime = 2 * time.Second
+	}
+	return routes
 }
 
 // routes returns the routes to publish, and updates direct.
@@ -197,7 +212,7 @@ func (q *preview) visitTargets(s *session, visit func(kind, name string)) {
 		t.resolved = q.mesh.Resolve(q.view, t.namespace, t.name)
 		if t.resolved.Same(before) ||
 			t.resolved.Foreign == before.Foreign && t.resolved.Inline == nil && before.Inline == nil &&
-				old != nil && same(old)(resources.GRPCTargetRoutes(t.namespace, t.name, t.routes())) {
+				old != nil && same(old)(resources.GRPCTargetRoutes(t.namespace, t.name, t.kind.calls(t.routes()))) {
 			continue
 		}
 		name := ir.PlainHost(t.name)

@@ -74,11 +74,21 @@ const (
 	envoyClients clientKind = iota
 	grpcClients
 	goClients // of gRPC: they know what others refuse
+	javaClients
+	coreClients // Python, C++ and the other libraries on gRPC's C core
 	clientKinds
 )
 
 // grpc reports whether clients of this kind call by xds:///.
 func (k clientKind) grpc() bool { return k != envoyClients }
+
+// noEndpoints returns the assignment of a cluster that does not exist.
+func (k clientKind) noEndpoints(cluster string) (*resources.Resource, error) {
+	if k == javaClients {
+		return resources.JavaEndpoints(&ir.Endpoints{Name: cluster})
+	}
+	return resources.NoEndpoints(cluster)
+}
 
 // name returns what clients of this kind call a cluster, and its endpoints, routes and listener.
 func (k clientKind) name(cluster string) string {
@@ -94,6 +104,10 @@ func (c *client) kind() clientKind {
 		return envoyClients
 	case strings.HasPrefix(c.agent, "gRPC Go"):
 		return goClients
+	case strings.HasPrefix(c.agent, "gRPC Java"):
+		return javaClients
+	case strings.HasPrefix(c.agent, "gRPC C-core"):
+		return coreClients
 	default:
 		return grpcClients
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
@@ -142,6 +143,36 @@ func TestTargets_NoSpellingAvoidsARefusal(t *testing.T) {
 			t.Errorf("%v: leads to %q, want %q", tt, got, want)
 		}
 		d.disconnect()
+	}
+}
+
+func TestLibraries_GetWhatTheyNeed(t *testing.T) {
+	r, b := twoNamespaces(t)
+	r.Resource(t, `service {name: "idle"}`)
+	r.Resource(t, `route {name: "quick" hosts: "web" service: "web" timeouts {total {seconds: 1}}}`)
+	b.publish()
+	for agent, want := range map[string]struct{ endpoints, timeout int }{
+		"gRPC Go": {0, 1}, "gRPC Java": {1, 1}, "gRPC C-core linux Python": {0, 3},
+	} {
+		n := testxds.Node(ir.RoleGRPC)
+		n.UserAgentName = agent
+		d := b.connectNode(n, false)
+		d.want(rds, "web")
+		d.want(eds, "idle", "gone")
+		var endpoints, timeout int
+		for a := d.next(); a != nil; a = d.next() {
+			for _, body := range a.bodies {
+				switch m := body.(type) {
+				case *endpointv3.ClusterLoadAssignment:
+					endpoints += len(m.GetEndpoints())
+				case *routev3.RouteConfiguration:
+					timeout = int(m.GetVirtualHosts()[0].GetRoutes()[0].GetRoute().GetMaxStreamDuration().GetMaxStreamDuration().GetSeconds())
+				}
+			}
+		}
+		if endpoints != 2*want.endpoints || timeout != want.timeout {
+			t.Errorf("%s gets %d endpoints for two empty clusters, and a timeout of %d s", agent, endpoints, timeout)
+		}
 	}
 }
 

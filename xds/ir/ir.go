@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -175,6 +176,8 @@ type Route struct {
 	Trusted [][]netip.Prefix
 	// KeepsSlashes is the function of that name for the gateway that serves the route.
 	KeepsSlashes bool
+	// ExtraTime is added to the total timeout for a gRPC library that ends calls early.
+	ExtraTime time.Duration
 	// index is set for the first route of each host in Overlaps.
 	index *pathIndex
 }

@@ -3,6 +3,7 @@ package resources
 import (
 	"cmp"
 	"math"
+	"net/netip"
 	"slices"
 	"strconv"
 
@@ -13,9 +14,19 @@ import (
 // GRPCEndpoints returns the endpoints of a cluster for gRPC clients, without draining and unhealthy ones. Within a
 // locality these clients ignore the weights of endpoints, but not between localities. So each weight in a zone gets
 // its own locality.
-func GRPCEndpoints(e *ir.Endpoints) (*Resource, error) {
+func GRPCEndpoints(e *ir.Endpoints) (*Resource, error) { return callEndpoints(e, false) }
+
+// JavaEndpoints is GRPCEndpoints for grpc-java, which keeps calling its last endpoints after an empty assignment. It gets one
+// that refuses every connection instead.
+func JavaEndpoints(e *ir.Endpoints) (*Resource, error) { return callEndpoints(e, true) }
+
+func callEndpoints(e *ir.Endpoints, neverEmpty bool) (*Resource, error) {
 	a := newAssignment(e.Name)
 	a.tiers(e.Tiers, a.byWeight)
+	if neverEmpty && len(a.localities) == 0 {
+		nowhere := plan.Endpoint{Addr: netip.MustParseAddrPort("127.0.0.1:0"), Weight: 1}
+		a.locality(plan.Locality{Generation: "no-instances", Endpoints: []plan.Endpoint{nowhere}}, 0)
+	}
 	a.divideLocalities()
 	return encode(Endpoint, e.Name, a.message())
 }

@@ -241,7 +241,7 @@ func endureGRPC(m *clusterv3.Cluster, p *pb.Resilience) {
 func tryGRPC(action *routev3.RouteAction, r ir.Route) {
 	action.HashPolicy = channelHash(r.Hashes())
 	if total := limits(r).GetTotal(); total.AsDuration() > 0 {
-		action.MaxStreamDuration = &routev3.RouteAction_MaxStreamDuration{MaxStreamDuration: total}
+		action.MaxStreamDuration = &routev3.RouteAction_MaxStreamDuration{MaxStreamDuration: durationpb.New(total.AsDuration() + r.ExtraTime)}
 	}
 	retry := r.Policies.Resilience.GetRetry()
 	attempts := uint32(envoyconf.MaxTries)
