@@ -221,7 +221,11 @@ func TestRelay_WritesTheNodeItself(t *testing.T) {
 func TestRelay_RejectsOtherClients(t *testing.T) {
 	for service, claims := range map[string][][]string{
 		"": {
-			{"sc.role", "edge"}, {"sc.role", "builtin"}, {"sc.tenant", "default"}, {"sc.namespace", "default"}, {"sc.namespace", ""},
+			{"sc.role", "edge"},
+			{"sc.role", "builtin"},
+			{"sc.tenant", "default"},
+			{"sc.namespace", "default"},
+			{"sc.namespace", ""},
 			{"sc.service", "web"},
 		},
 		"web": {{"sc.service", "db"}, {}},

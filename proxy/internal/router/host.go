@@ -52,7 +52,7 @@ type host struct {
 type entry struct {
 	routing.Match
 	// guard is set if the requests of inheriting hosts skip it.
-	guard bool
+	guard  bool
 	action action
 	info   message.RouteInfo
 	// forwarding holds the usual action, for the same reason as host.few.
