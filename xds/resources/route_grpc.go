@@ -154,23 +154,54 @@ func metadataMatchers(c callmatch.Conditions) [][]*routev3.HeaderMatcher {
 	matching := func(name, regex string) *routev3.HeaderMatcher {
 		return envoyconf.Header(name, envoyconf.Pattern(callmatch.Portable(regex)))
 	}
-	var required []*routev3.HeaderMatcher
+	all := [][]*routev3.HeaderMatcher{nil}
+	requireOne := func(alternatives ...*routev3.HeaderMatcher) {
+		var next [][]*routev3.HeaderMatcher
+		for _, list := range all {
+			for _, m := range alternatives {
+				next = append(next, append(slices.Clip(list), m))
+			}
+		}
+		all = next
+	}
+	requirePattern := func(name, regex string) {
+		if c.AnyValue {
+			regex = "(?:.*,)?" + callmatch.Portable(regex) + "(?:,.*)?"
+		}
+		requireOne(matching(name, regex))
+	}
 	envoyconf.EachSorted(c.Headers, func(name, value string) {
-		required = append(required, envoyconf.Header(name, envoyconf.Exactly(value)))
+		switch {
+		case !c.AnyValue:
+			requireOne(envoyconf.Header(name, envoyconf.Exactly(value)))
+		case len(all) == 1: // Node never frees an expression, so the usual route with one header gets none
+			requireOne(amongValues(name, value)...)
+		default:
+			requirePattern(name, regexp.QuoteMeta(value))
+		}
 	})
-	envoyconf.EachSorted(c.Patterns, func(name, regex string) { required = append(required, matching(name, regex)) })
-	all := [][]*routev3.HeaderMatcher{required}
+	envoyconf.EachSorted(c.Patterns, requirePattern)
 	envoyconf.EachSorted(c.ExceptPatterns, func(name, regex string) {
 		present := &routev3.HeaderMatcher_PresentMatch{PresentMatch: true} // Node reads false as true
 		missing, other := &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: present, InvertMatch: true}, matching(name, regex)
 		other.InvertMatch = true
-		var next [][]*routev3.HeaderMatcher
-		for _, list := range all {
-			next = append(next, append(slices.Clip(list), missing), append(slices.Clip(list), other))
+		if callmatch.AcceptsGenerated(name, regex) {
+			requireOne(other)
+		} else {
+			requireOne(missing, other)
 		}
-		all = next
 	})
 	return all
+}
+
+// amongValues returns the matchers for a value anywhere in a list, which is how clients see repeated metadata.
+func amongValues(name, value string) []*routev3.HeaderMatcher {
+	return []*routev3.HeaderMatcher{
+		envoyconf.Header(name, envoyconf.Exactly(value)),
+		envoyconf.Header(name, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: value + ","}}),
+		envoyconf.Header(name, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Suffix{Suffix: "," + value}}),
+		envoyconf.Header(name, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: "," + value + ","}}),
+	}
 }
 
 // maxExemptedEntries bounds the entries that exemptions copies, which could otherwise multiply with each route.

@@ -26,6 +26,8 @@ const (
 	authorityHeader = ":authority"
 	// typeHeader is constant for a client (gRFC A28), but missing when grpc-go selects the route.
 	typeHeader = "content-type"
+	// schemeHeader is http for the calls of an application to its sidecar, which adds it.
+	schemeHeader = "x-forwarded-proto"
 	// maxExceptedHeaders bounds the entries of a route, which double with each excepted header.
 	maxExceptedHeaders = 4
 )
@@ -38,6 +40,8 @@ type Conditions struct {
 	Headers, Patterns, ExceptPatterns map[string]string
 	// ExceptPaths are expressions for the excepted paths, which are also in Unsupported.
 	ExceptPaths []string
+	// AnyValue is set if a call must not avoid the route by repeating a key with another value.
+	AnyValue bool
 	// Unsupported names the fields of the match that a client cannot evaluate.
 	Unsupported []string
 }
@@ -50,7 +54,7 @@ func Of(r *pb.Route) (c Conditions) {
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			switch {
 			case name == authorityHeader: // see MatchesTarget
-			case name == typeHeader: // see Possible
+			case name == typeHeader || name == schemeHeader: // see Possible
 			case name == pathHeader && field == "header_patterns" && matchesEveryPath(r):
 				c.Path = all[name]
 			case isHidden(name), field == "except.header_patterns" && len(kept) == maxExceptedHeaders:
@@ -61,6 +65,7 @@ func Of(r *pb.Route) (c Conditions) {
 		}
 		return kept
 	}
+	c.AnyValue = Refuses(r)
 	c.Headers = visible("headers", m.GetHeaders())
 	c.Patterns = visible("header_patterns", m.GetHeaderPatterns())
 	c.ExceptPatterns = visible("except.header_patterns", m.GetExcept().GetHeaderPatterns())
@@ -93,6 +98,7 @@ func Possible(r *pb.Route) bool {
 		}
 	}
 	return allowsPost && !slices.Contains(m.GetExcept().GetMethods(), "POST") && accepts(m, typeHeader, "application/grpc") &&
+		accepts(m, schemeHeader, "http") &&
 		len(m.GetQuery())+len(m.GetQueryPatterns()) == 0 && !wording.OnlyAtEdges(r)
 }
 
@@ -130,6 +136,11 @@ var userAgents = []string{
 func mayAccept(m *pb.RouteMatch, name string, values ...string) bool {
 	return strings.Contains(strings.ToLower(m.GetHeaders()[name]+" "+m.GetHeaderPatterns()[name]), "grpc") ||
 		slices.ContainsFunc(values, func(value string) bool { return accepts(m, name, value) })
+}
+
+// AcceptsGenerated reports whether an expression accepts the value that a sidecar would give to a missing header.
+func AcceptsGenerated(name, regex string) bool {
+	return name == "x-request-id" && Matches(regex, "3f2b8c1e-7a4d-4e6f-9b05-d1c2a7e84f60")
 }
 
 // accepts evaluates the conditions on a header.
