@@ -199,7 +199,7 @@ func backend(t *testing.T, id string) uint32 {
 			return status.Error(codes.Unavailable, "try again")
 		case method == "/t.Slow/C":
 			deadline, _ := ctx.Deadline()
-			if time.Until(deadline) < time.Second { // the route has set it
+			if time.Until(deadline) < 2*time.Second { // the route has set it
 				<-ctx.Done()
 				return status.FromContextError(ctx.Err()).Err()
 			}

@@ -26,8 +26,10 @@ var features = []feature{
 	}, resources: []string{`route {namespace: "default" name: "deny" hosts: "shared" prefix: "/a.Denied/" answer {status: 403}}`}},
 	{name: "port numbers and Kubernetes names", direct: true, calls: map[string]any{
 		"ports:7001 /a.B/C": "admin", "ports:7002 /a.B/C": "main", "web.staging.svc /a.B/C": "web1", "second.staging.svc:81 /a.B/C": "admin",
-		"web.default.svc.cluster.local:80 /a.B/C": "prod1", "second:80 /a.B/C": "main",
+		"web.default.svc.cluster.local:80 /a.B/C": "prod1", "second:80 /a.B/C": "main", "ports:7001 /n.Deny/C": "PermissionDenied",
+		"shared.default /n.Deny/C": "PermissionDenied", "shared.default /a.B/C": "shared1",
 	}, resources: []string{
+		`route {name: "n-deny" hosts: ["ports", "shared.default"] prefix: "/n.Deny/" answer {status: 403}}`,
 		`frontend {name: "second" service: "ports" addresses: "10.96.0.9" ports {port: 80} ports {port: 81 name: "admin"}}`,
 	}},
 	{name: "hosts of routes", calls: map[string]any{
@@ -77,6 +79,17 @@ var features = []feature{
 		`route {name: "exact" hosts: "web" prefix: "/h.Exact/" match {headers {key: "x-user" value: "ann"}} service: "next"}`,
 		`route {name: "is" hosts: "web" prefix: "/h.Is/" match {header_patterns {key: "x-user" value: "ann|bob"}} service: "next"}`,
 		`route {name: "not" hosts: "web" prefix: "/h.Not/" match {except {header_patterns {key: "x-user" value: "ann|bob"}}} service: "next"}`,
+	}},
+	{name: "refusals by headers", calls: map[string]any{
+		"web /v.Is/C x-role=guest x-role=x": "PermissionDenied", "web /v.Is/C x-role=x x-role=guest x-role=y": "PermissionDenied",
+		"web /v.Is/C x-role=guests": "web1", "web /v.Like/C x-role=x x-role=bob": "PermissionDenied", "web /v.Like/C x-role=bobby": "web1",
+		"web /v.Plain/C": "PermissionDenied", "web /v.Traced/C": "web1",
+	}, resources: []string{
+		`route {name: "v-is" hosts: "web" prefix: "/v.Is/" match {headers {key: "x-role" value: "guest"}} answer {status: 403}}`,
+		`route {name: "v-like" hosts: "web" prefix: "/v.Like/" match {header_patterns {key: "x-role" value: "ann|bob"}} answer {status: 403}}`,
+		`route {name: "v-plain" hosts: "web" prefix: "/v.Plain/" match {headers {key: "x-forwarded-proto" value: "http"}} answer {status: 403}}`,
+		`route {name: "v-traced" hosts: "web" prefix: "/v.Traced/" answer {status: 403}
+			match {except {header_patterns {key: "x-request-id" value: ".+"}}}}`,
 	}},
 	{name: "content type", calls: map[string]any{
 		"web /c.Is/C": "PermissionDenied", "web /c.Not/C": "web1", "web /c.Web/C": "web1",
