@@ -198,10 +198,10 @@ func backend(t *testing.T, id string) uint32 {
 		case method == "/t.Flaky/C" && len(metadata.ValueFromIncomingContext(ctx, "grpc-previous-rpc-attempts")) == 0:
 			return status.Error(codes.Unavailable, "try again")
 		case method == "/t.Slow/C":
-			deadline, _ := ctx.Deadline()
-			if time.Until(deadline) < 2*time.Second { // the route has set it
-				<-ctx.Done()
+			select { // Python does not send the deadline of a route
+			case <-ctx.Done():
 				return status.FromContextError(ctx.Err()).Err()
+			case <-time.After(callTimeout * 2 / 3):
 			}
 		}
 		answer := []byte(id)

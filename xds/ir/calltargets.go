@@ -52,7 +52,9 @@ func (m *Mesh) Resolve(v *registry.View, namespace, target string) (r Resolution
 		h, _ := m.Host(RoleSidecar, namespace, host)
 		routes = append([]Route{}, h.Routes...)
 	}
-	if routes == nil || strings.Contains(host, ".") && !coverAll(routes) {
+	// A sidecar ends the routes of such a host with one that leads nowhere, so that those for `*` do not take its calls.
+	first := slices.DeleteFunc(slices.Clone(routes), func(r Route) bool { return r.Rule == nil && r.Cluster == "" })
+	if routes == nil || strings.Contains(host, ".") && !coverAll(first) {
 		r.Foreign = m.foreignCluster(v, host, uint16(number))
 	}
 	switch c := m.clusters[r.Foreign]; {
@@ -61,7 +63,7 @@ func (m *Mesh) Resolve(v *registry.View, namespace, target string) (r Resolution
 		if c.Region == "" && (m.hasHost(c.Service.Namespace, host) || !m.hasHost(c.Service.Namespace, c.Name)) {
 			theirs = m.callsTo(host, c)
 		}
-		if all := append(routes, theirs...); !slices.EqualFunc(all, m.Calls(c), Route.Same) {
+		if all := append(first, theirs...); !slices.EqualFunc(all, m.Calls(c), Route.Same) {
 			r.Inline = all
 		}
 	case routes != nil:

@@ -186,6 +186,7 @@ func metadataMatchers(c callmatch.Conditions) [][]*routev3.HeaderMatcher {
 		missing, other := &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: present, InvertMatch: true}, matching(name, regex)
 		other.InvertMatch = true
 		if callmatch.AcceptsGenerated(name, regex) {
+			requireOne(&routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: present})
 			requireOne(other)
 		} else {
 			requireOne(missing, other)
