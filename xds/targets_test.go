@@ -134,9 +134,12 @@ func TestTargets_NoSpellingAvoidsARefusal(t *testing.T) {
 	refuse("foreign", "default", "db.other")
 	b.publish()
 	for _, tt := range [][3]string{
-		{"default", "web:7001", "web.default.admin"}, {"other", "web:7001", "web.default.admin"},
-		{"default", "web.default.svc.cluster.local:7001", "web.default.admin"}, {"other", "web.default.svc:7001", "web.default.admin"},
-		{"other", "db.default", "db"}, {"default", "db.other", "db.other"},
+		{"default", "web:7001", "web.default.admin"},
+		{"other", "web:7001", "web.default.admin"},
+		{"default", "web.default.svc.cluster.local:7001", "web.default.admin"},
+		{"other", "web.default.svc:7001", "web.default.admin"},
+		{"other", "db.default", "db"},
+		{"default", "db.other", "db.other"},
 	} {
 		d := b.connectCaller(tt[0], true)
 		if got, want := d.leadsTo(t, tt[1]), resources.GRPCStandIn+" "+tt[2]; got != want {
