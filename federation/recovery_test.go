@@ -260,7 +260,7 @@ func TestRemoved_OnlyIfAPeerConfirmsIt(t *testing.T) {
 }
 
 func TestRemoved_DependsOnTheStateAtTheRemoval(t *testing.T) {
-	for name, lost := range map[string]bool{"a lost region that is no home": true, "a working region that was once taken over": false} {
+	for name, lost := range map[string]bool{"a lost region that is not a home": true, "a working region that was once taken over": false} {
 		t.Run(name, func(t *testing.T) {
 			withRecovery(t, func(t *testing.T, w *world, a, b, c *site) {
 				removed, others := c, []*site{a, b}

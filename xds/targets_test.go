@@ -32,7 +32,7 @@ func (b *bench) connectCaller(namespace string, isNew bool) *driver {
 	return b.connectNode(n, false)
 }
 
-// leadsTo subscribes to a target anew, and returns the clusters of its routes. It is empty if the client would wait.
+// leadsTo subscribes to a target again, and returns the clusters of its routes. It is empty if the client would wait.
 func (d *driver) leadsTo(t *testing.T, target string) string {
 	t.Helper()
 	fetch := func(typ resources.Type, name string) (m proto.Message) {

@@ -21,7 +21,7 @@ const (
 	leaveProbe  = iota // succeed if the region supports the call
 	leaveCheck         // succeed if the caller can be removed
 	leaveRemove        // remove the caller
-	leaveGuests        // list the caller's mesh proxies that are connected there; no principal follows
+	leaveGuests        // list the caller's mesh clients that are connected there; no principal follows
 )
 
 // Retire works for a short time on moving all homes of this region to another and leaving the federation,
@@ -46,7 +46,7 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 			remaining, err = a.countRecords(record.Kinds(), secrets.leavesBehind)
 			if err == nil {
 				var proxies []*pb.RecordCount
-				proxies, err = a.ownMeshProxies(ctx)
+				proxies, err = a.ownMeshClients(ctx)
 				remaining = append(remaining, proxies...)
 			}
 			if err == nil {

@@ -295,7 +295,7 @@ func TestRelay_LeavesAHungServerAndReturns(t *testing.T) {
 		}
 
 		r.own.hung.Store(false)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // virtual
 		if len(r.own.streams) > 0 {
 			r.Error("the relay has left a server that works")
 		}
@@ -314,7 +314,7 @@ func TestRelay_Outage(t *testing.T) {
 		if time.Since(began) >= 15*time.Second {
 			r.Error("a new client would conclude that its target does not exist")
 		}
-		time.Sleep(10 * time.Minute)
+		time.Sleep(10 * time.Minute) // virtual
 		r.own.hung.Store(false)
 		r.check(r.next(r.own).SendMsg(&response{TypeUrl: resources.Listener.URL(), VersionInfo: "v2"}))
 		if got := receive(r, running, &response{}); got.GetVersionInfo() != "v2" {
@@ -361,7 +361,7 @@ func TestRelay_Limits(t *testing.T) {
 	inRig(t, "", func(r *rig) {
 		r.ends(r.open(ads), codes.DeadlineExceeded, "no request was received")
 		r.ends(r.open(ads, &request{VersionInfo: strings.Repeat("x", maxRequest)}), codes.ResourceExhausted, "larger than")
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // virtual
 		for range maxStreams - 1 {
 			r.relay.streams <- struct{}{}
 		}

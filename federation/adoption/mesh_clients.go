@@ -18,8 +18,8 @@ import (
 // KindMeshClient is the kind of a RecordCount that lists sidecars, mesh gateways and gRPC processes in the mesh.
 const KindMeshClient = "mesh client"
 
-// meshProxiesOf counts by namespace the proxies of a region that are connected here. A gateway can do without its identity.
-func (a *Adopter) meshProxiesOf(ctx context.Context, region [16]byte) (all []*pb.RecordCount) {
+// meshClientsOf counts by namespace the mesh clients of a region that are connected here. A gateway can do without its identity.
+func (a *Adopter) meshClientsOf(ctx context.Context, region [16]byte) (all []*pb.RecordCount) {
 	if a.cfg.Proxies == nil {
 		return nil
 	}
@@ -29,13 +29,13 @@ func (a *Adopter) meshProxiesOf(ctx context.Context, region [16]byte) (all []*pb
 			own, _ = a.cfg.Peers.CurrentOrFormer(p.GetGuestFrom())
 		}
 		if own == region && p.GetIdentity() != "" && p.GetRole() != "edge" {
-			all = addMeshProxies(all, &pb.RecordCount{Tenant: p.GetTenant(), Namespace: p.GetNamespace(), Count: 1, Names: []string{p.GetId()}})
+			all = addMeshClients(all, &pb.RecordCount{Tenant: p.GetTenant(), Namespace: p.GetNamespace(), Count: 1, Names: []string{p.GetId()}})
 		}
 	}
 	return all
 }
 
-func addMeshProxies(all []*pb.RecordCount, more *pb.RecordCount) []*pb.RecordCount {
+func addMeshClients(all []*pb.RecordCount, more *pb.RecordCount) []*pb.RecordCount {
 	at := slices.IndexFunc(all, func(n *pb.RecordCount) bool {
 		return n.GetTenant() == more.GetTenant() && n.GetNamespace() == more.GetNamespace()
 	})
@@ -51,8 +51,8 @@ func addMeshProxies(all []*pb.RecordCount, more *pb.RecordCount) []*pb.RecordCou
 	return all
 }
 
-// ownMeshProxies counts the proxies of this region, wherever they are connected.
-func (a *Adopter) ownMeshProxies(ctx context.Context) ([]*pb.RecordCount, error) {
+// ownMeshClients counts the mesh clients of this region, wherever they are connected.
+func (a *Adopter) ownMeshClients(ctx context.Context) ([]*pb.RecordCount, error) {
 	peers, _ := a.cfg.Peers.List()
 	guests := make([]pb.MoveProgress, len(peers))
 	err := inParallel(len(peers), func(i int) error {
@@ -67,10 +67,10 @@ func (a *Adopter) ownMeshProxies(ctx context.Context) ([]*pb.RecordCount, error)
 		}
 		return err
 	})
-	all := a.meshProxiesOf(ctx, a.cfg.Here.Identity.RegionID)
+	all := a.meshClientsOf(ctx, a.cfg.Here.Identity.RegionID)
 	for i := range guests {
 		for _, n := range guests[i].GetRemaining() {
-			all = addMeshProxies(all, n)
+			all = addMeshClients(all, n)
 		}
 	}
 	return all, err
@@ -79,7 +79,7 @@ func (a *Adopter) ownMeshProxies(ctx context.Context) ([]*pb.RecordCount, error)
 // AnswerRetiring answers the call rpc.Leave.
 func (a *Adopter) AnswerRetiring(ctx context.Context, peer [16]byte, payload []byte) ([]byte, error) {
 	if len(payload) == 1 && payload[0] == leaveGuests {
-		return local.Encode(&pb.MoveProgress{Remaining: a.meshProxiesOf(ctx, peer)})
+		return local.Encode(&pb.MoveProgress{Remaining: a.meshClientsOf(ctx, peer)})
 	}
 	return nil, a.AnswerLeave(ctx, peer, payload)
 }
