@@ -25,6 +25,7 @@ func devConfig(flags map[string][]string, offset int) (config.Server, error) {
 func devConfigOf(flags map[string][]string, region string, offset int, admin string) (config.Server, error) {
 	defaults := config.Default()
 	given := map[string][]string{"region": {region}, "node": {"n1"}, "log-level": {"warn"}, "dns-consul": {"true"}}
+	given["federation-host-group"] = []string{"true"}
 	for flag, addr := range map[string]string{
 		"http": defaults.Listen.HTTP, "grpc": defaults.Listen.GRPC, "dns": defaults.Listen.DNS, "raft": "127.0.0.1:8300",
 		"federation": defaults.Listen.Federation, "probe": defaults.Listen.Probe, "admin": defaults.Listen.Admin,

@@ -1928,6 +1928,33 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/federation/survival:
+        post:
+            tags:
+                - MoveService
+            description: |-
+                SetSurvival moves a federated namespace to the group of some regions, or back to one region. Call
+                 one of those regions. Once the change has begun, the group finishes it without further calls.
+            operationId: MoveService_SetSurvival
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/SetSurvivalRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/SetSurvivalResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/federation/tenant-links:
         post:
             tags:
@@ -11580,6 +11607,10 @@ components:
                     items:
                         $ref: '#/components/schemas/MemberGrant'
                     description: The shared tenants and their members.
+                group:
+                    allOf:
+                        - $ref: '#/components/schemas/GroupStatus'
+                    description: The group that this region hosts. Absent if it hosts none.
         GetIssuerResponse:
             type: object
             properties:
@@ -12038,6 +12069,81 @@ components:
                         format: double
                     description: The number of requests by duration, in the same buckets as `Traffic.times`.
             description: GraphResponses describes how the allowed requests of an edge ended.
+        Group:
+            type: object
+            properties:
+                members:
+                    type: array
+                    items:
+                        type: string
+                    description: The IDs of the member regions, including the witness.
+                witness:
+                    type: string
+                    description: The ID of the member that has one voter and hands over leadership. Empty if there is none.
+                created:
+                    type: string
+                    description: Of two groups that store no namespace, a region hosts the newer one.
+                    format: date-time
+            description: |-
+                Marks a region document as that of a group: a store whose replicas run inside the servers of
+                 several regions.
+        GroupMember:
+            type: object
+            properties:
+                region:
+                    type: string
+                region_id:
+                    type: string
+                witness:
+                    type: boolean
+                replicas:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/GroupReplica'
+            description: A region that hosts replicas of the group.
+        GroupReplica:
+            type: object
+            properties:
+                node:
+                    type: string
+                role:
+                    type: string
+                    description: One of `voter`, `standby`, `replica`, `joining` and `leaving`.
+                alive:
+                    type: boolean
+                    description: Whether the reporting server has heard from it recently.
+                leader:
+                    type: boolean
+            description: The replica of the group in one server.
+        GroupStatus:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: The name under which the group is listed as the home of its namespaces.
+                id:
+                    type: string
+                members:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/GroupMember'
+                preferred:
+                    type: string
+                    description: The region that leads while it is healthy.
+                available:
+                    type: boolean
+                    description: Whether this server has a replica that is in contact with a leader.
+                survives_loss:
+                    type: boolean
+                    description: Whether a majority of the voters would still respond after the loss of any one region.
+                namespaces:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SurvivingNamespace'
+                replica_error:
+                    type: string
+                    description: Why this server has no running replica. The members then have no replicas listed.
+            description: The group as the replica of one server sees it.
         HTTPRule:
             type: object
             properties:
@@ -16275,6 +16381,10 @@ components:
                     description: |-
                         The tenants whose namespace `default` is not federated, and has nothing that the proxies of their
                          federated namespaces depend on. Peers can serve those proxies without it.
+                group:
+                    allOf:
+                        - $ref: '#/components/schemas/Group'
+                    description: Set if this is a group, which has no location, instances or clients of its own.
             description: Region describes this region or one of its peers.
         RegionCapacity:
             type: object
@@ -18616,6 +18726,55 @@ components:
                     items:
                         $ref: '#/components/schemas/RegionCost'
                     description: All configured costs, by region.
+        SetSurvivalRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                survive:
+                    type: integer
+                    format: enum
+                home:
+                    type: string
+                    description: |-
+                        With SURVIVE_REGION, the region that leads while it is healthy. With SURVIVE_NODE, the new home.
+                         Default: the current home, or the preferred region of a namespace that survives already.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The regions that store the namespace, apart from the witness.
+                         Default: those of the existing group, or else the members of the tenant.
+                witness:
+                    type: string
+                    description: A further region with one voter, which stores all data too.
+                dry_run:
+                    type: boolean
+                    description: Runs the checks and changes nothing.
+                id:
+                    type: string
+                    description: The `id` of the previous response. The call then only waits for that change.
+        SetSurvivalResponse:
+            type: object
+            properties:
+                progress:
+                    $ref: '#/components/schemas/MoveProgress'
+                id:
+                    type: string
+                    description: Identifies the change, once it has begun.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: The names of the regions that store the namespace afterwards, including the witness.
+                witness:
+                    type: string
+                home:
+                    type: string
+                    description: The preferred leader, or the new home.
         SetTenantQuotaRequest:
             type: object
             properties:
@@ -19037,6 +19196,20 @@ components:
                     type: boolean
                     description: Set if the former home had deleted the record. `kept` is absent then.
             description: Superseded pairs a record of a former home with the record that is in effect.
+        SurvivingNamespace:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                state:
+                    type: string
+                    description: One of `enabling`, `surviving` and `disabling`.
+                waiting:
+                    type: string
+                    description: What a change is waiting for.
+            description: A namespace that the group stores, or is about to.
         TLSCertificate:
             type: object
             properties:

@@ -116,8 +116,8 @@ type DNS struct {
 // Health says what checks may do.
 type Health struct{ AllowLinkLocal bool }
 
-// Federation says how this node sends to other regions.
-type Federation struct{ Copies bool }
+// Federation says how this node sends to other regions, and whether it may host a replica of their group.
+type Federation struct{ Copies, HostGroup bool }
 
 // Limits bound what one principal may ask of this node.
 type Limits struct {

@@ -47,6 +47,7 @@ func (s *Service) Describe() rpc.Service {
 			rpc.Row("MoveHome", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
 			rpc.Row("AdoptRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
 			rpc.Row("RetireRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+			rpc.Row("SetSurvival", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
 		},
 	}
 }

@@ -199,7 +199,9 @@ type GetFederationResponse struct {
 	// The progress of the healing. Absent unless the fence is FENCE_HEALING.
 	Recovery *Recovery `protobuf:"bytes,13,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	// The shared tenants and their members.
-	Grants        []*MemberGrant `protobuf:"bytes,30,rep,name=grants,proto3" json:"grants,omitempty"`
+	Grants []*MemberGrant `protobuf:"bytes,30,rep,name=grants,proto3" json:"grants,omitempty"`
+	// The group that this region hosts. Absent if it hosts none.
+	Group         *GroupStatus `protobuf:"bytes,31,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -328,6 +330,13 @@ func (x *GetFederationResponse) GetRecovery() *Recovery {
 func (x *GetFederationResponse) GetGrants() []*MemberGrant {
 	if x != nil {
 		return x.Grants
+	}
+	return nil
+}
+
+func (x *GetFederationResponse) GetGroup() *GroupStatus {
+	if x != nil {
+		return x.Group
 	}
 	return nil
 }
@@ -5425,8 +5434,8 @@ var File_supercluster_v1_federation_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\n" +
-	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/shared_access.proto\"\x16\n" +
-	"\x14GetFederationRequest\"\xce\x05\n" +
+	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/shared_access.proto\x1a\x1esupercluster/v1/survival.proto\"\x16\n" +
+	"\x14GetFederationRequest\"\x82\x06\n" +
 	"\x15GetFederationResponse\x12/\n" +
 	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12 \n" +
@@ -5442,7 +5451,8 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\freachability\x18\v \x01(\v2\x1d.supercluster.v1.ReachabilityR\freachability\x12>\n" +
 	"\bproblems\x18\f \x03(\v2\".supercluster.v1.FederationProblemR\bproblems\x125\n" +
 	"\brecovery\x18\r \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\x124\n" +
-	"\x06grants\x18\x1e \x03(\v2\x1c.supercluster.v1.MemberGrantR\x06grants\"s\n" +
+	"\x06grants\x18\x1e \x03(\v2\x1c.supercluster.v1.MemberGrantR\x06grants\x122\n" +
+	"\x05group\x18\x1f \x01(\v2\x1c.supercluster.v1.GroupStatusR\x05group\"s\n" +
 	"\x11FederationProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
@@ -5985,14 +5995,15 @@ var file_supercluster_v1_federation_proto_goTypes = []any{
 	nil,                                  // 79: supercluster.v1.MemberApplication.TenantsEntry
 	(*Region)(nil),                       // 80: supercluster.v1.Region
 	(*timestamppb.Timestamp)(nil),        // 81: google.protobuf.Timestamp
-	(*RecoveredIncarnation)(nil),         // 82: supercluster.v1.RecoveredIncarnation
-	(*durationpb.Duration)(nil),          // 83: google.protobuf.Duration
-	(*SharedTenant)(nil),                 // 84: supercluster.v1.SharedTenant
-	(*RegionCost)(nil),                   // 85: supercluster.v1.RegionCost
-	(*LinkAccess)(nil),                   // 86: supercluster.v1.LinkAccess
-	(*Meta)(nil),                         // 87: supercluster.v1.Meta
-	(*Identity)(nil),                     // 88: supercluster.v1.Identity
-	(*SharedToken)(nil),                  // 89: supercluster.v1.SharedToken
+	(*GroupStatus)(nil),                  // 82: supercluster.v1.GroupStatus
+	(*RecoveredIncarnation)(nil),         // 83: supercluster.v1.RecoveredIncarnation
+	(*durationpb.Duration)(nil),          // 84: google.protobuf.Duration
+	(*SharedTenant)(nil),                 // 85: supercluster.v1.SharedTenant
+	(*RegionCost)(nil),                   // 86: supercluster.v1.RegionCost
+	(*LinkAccess)(nil),                   // 87: supercluster.v1.LinkAccess
+	(*Meta)(nil),                         // 88: supercluster.v1.Meta
+	(*Identity)(nil),                     // 89: supercluster.v1.Identity
+	(*SharedToken)(nil),                  // 90: supercluster.v1.SharedToken
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	80,  // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
@@ -6005,138 +6016,139 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	4,   // 7: supercluster.v1.GetFederationResponse.problems:type_name -> supercluster.v1.FederationProblem
 	5,   // 8: supercluster.v1.GetFederationResponse.recovery:type_name -> supercluster.v1.Recovery
 	36,  // 9: supercluster.v1.GetFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
-	4,   // 10: supercluster.v1.Recovery.obstacles:type_name -> supercluster.v1.FederationProblem
-	77,  // 11: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
-	78,  // 12: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
-	82,  // 13: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
-	12,  // 14: supercluster.v1.StoredRecovery.report:type_name -> supercluster.v1.Healing
-	5,   // 15: supercluster.v1.StoredRecovery.status:type_name -> supercluster.v1.Recovery
-	83,  // 16: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
-	9,   // 17: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
-	10,  // 18: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
-	8,   // 19: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
-	83,  // 20: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
-	1,   // 21: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
-	83,  // 22: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
-	83,  // 23: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
-	83,  // 24: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
-	83,  // 25: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
-	83,  // 26: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
-	83,  // 27: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
-	83,  // 28: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
-	83,  // 29: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
-	83,  // 30: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
-	83,  // 31: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
-	83,  // 32: supercluster.v1.RegionReach.frozen_for:type_name -> google.protobuf.Duration
-	83,  // 33: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
-	11,  // 34: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
-	81,  // 35: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
-	83,  // 36: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
-	81,  // 37: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
-	80,  // 38: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
-	83,  // 39: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
-	81,  // 40: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
-	83,  // 41: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
-	16,  // 42: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
-	18,  // 43: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
-	19,  // 44: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
-	83,  // 45: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
-	20,  // 46: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
-	19,  // 47: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
-	19,  // 48: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
-	83,  // 49: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
-	26,  // 50: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
-	18,  // 51: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
-	31,  // 52: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
-	83,  // 53: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
-	81,  // 54: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
-	35,  // 55: supercluster.v1.Invitation.share:type_name -> supercluster.v1.InvitationShare
-	83,  // 56: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
-	34,  // 57: supercluster.v1.InviteMemberResponse.invitation:type_name -> supercluster.v1.Invitation
-	36,  // 58: supercluster.v1.InviteMemberResponse.grants:type_name -> supercluster.v1.MemberGrant
-	63,  // 59: supercluster.v1.InviteMemberResponse.placements:type_name -> supercluster.v1.Placement
-	34,  // 60: supercluster.v1.JoinFederationRequest.invitation:type_name -> supercluster.v1.Invitation
-	41,  // 61: supercluster.v1.JoinFederationResponse.members:type_name -> supercluster.v1.JoinedMember
-	36,  // 62: supercluster.v1.JoinFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
-	63,  // 63: supercluster.v1.JoinFederationResponse.placements:type_name -> supercluster.v1.Placement
-	81,  // 64: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
-	84,  // 65: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
-	80,  // 66: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
-	63,  // 67: supercluster.v1.Roster.placements:type_name -> supercluster.v1.Placement
-	79,  // 68: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
-	34,  // 69: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
-	34,  // 70: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
-	14,  // 71: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
-	14,  // 72: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
-	54,  // 73: supercluster.v1.RemovePeerEverywhereResponse.members:type_name -> supercluster.v1.PeerRemoval
-	83,  // 74: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
-	85,  // 75: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
-	80,  // 76: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
-	5,   // 77: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
-	86,  // 78: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
-	87,  // 79: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
-	63,  // 80: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
-	63,  // 81: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
-	63,  // 82: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	70,  // 83: supercluster.v1.ListPlacementsResponse.changes:type_name -> supercluster.v1.HomeChange
-	81,  // 84: supercluster.v1.HomeChange.time:type_name -> google.protobuf.Timestamp
-	83,  // 85: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
-	72,  // 86: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	88,  // 87: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	89,  // 88: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
-	76,  // 89: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	44,  // 90: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
-	76,  // 91: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	43,  // 92: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
-	76,  // 93: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
-	80,  // 94: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
-	2,   // 95: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	15,  // 96: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	21,  // 97: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	23,  // 98: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	25,  // 99: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	28,  // 100: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	30,  // 101: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	33,  // 102: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	46,  // 103: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	37,  // 104: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
-	39,  // 105: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
-	48,  // 106: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	50,  // 107: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	52,  // 108: supercluster.v1.FederationService.RemovePeerEverywhere:input_type -> supercluster.v1.RemovePeerEverywhereRequest
-	55,  // 109: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	57,  // 110: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	59,  // 111: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	61,  // 112: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	64,  // 113: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	66,  // 114: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	68,  // 115: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,   // 116: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	17,  // 117: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	22,  // 118: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	24,  // 119: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	27,  // 120: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	29,  // 121: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	32,  // 122: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	45,  // 123: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	47,  // 124: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	38,  // 125: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
-	40,  // 126: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
-	49,  // 127: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	51,  // 128: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	53,  // 129: supercluster.v1.FederationService.RemovePeerEverywhere:output_type -> supercluster.v1.RemovePeerEverywhereResponse
-	56,  // 130: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	58,  // 131: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	60,  // 132: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	62,  // 133: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	65,  // 134: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	67,  // 135: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	69,  // 136: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	116, // [116:137] is the sub-list for method output_type
-	95,  // [95:116] is the sub-list for method input_type
-	95,  // [95:95] is the sub-list for extension type_name
-	95,  // [95:95] is the sub-list for extension extendee
-	0,   // [0:95] is the sub-list for field type_name
+	82,  // 10: supercluster.v1.GetFederationResponse.group:type_name -> supercluster.v1.GroupStatus
+	4,   // 11: supercluster.v1.Recovery.obstacles:type_name -> supercluster.v1.FederationProblem
+	77,  // 12: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
+	78,  // 13: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
+	83,  // 14: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	12,  // 15: supercluster.v1.StoredRecovery.report:type_name -> supercluster.v1.Healing
+	5,   // 16: supercluster.v1.StoredRecovery.status:type_name -> supercluster.v1.Recovery
+	84,  // 17: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
+	9,   // 18: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
+	10,  // 19: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
+	8,   // 20: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
+	84,  // 21: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
+	1,   // 22: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
+	84,  // 23: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
+	84,  // 24: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
+	84,  // 25: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
+	84,  // 26: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
+	84,  // 27: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
+	84,  // 28: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
+	84,  // 29: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
+	84,  // 30: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
+	84,  // 31: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
+	84,  // 32: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
+	84,  // 33: supercluster.v1.RegionReach.frozen_for:type_name -> google.protobuf.Duration
+	84,  // 34: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
+	11,  // 35: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
+	81,  // 36: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
+	84,  // 37: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
+	81,  // 38: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
+	80,  // 39: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
+	84,  // 40: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
+	81,  // 41: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
+	84,  // 42: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
+	16,  // 43: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
+	18,  // 44: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
+	19,  // 45: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
+	84,  // 46: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
+	20,  // 47: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
+	19,  // 48: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
+	19,  // 49: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
+	84,  // 50: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
+	26,  // 51: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
+	18,  // 52: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
+	31,  // 53: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
+	84,  // 54: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
+	81,  // 55: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	35,  // 56: supercluster.v1.Invitation.share:type_name -> supercluster.v1.InvitationShare
+	84,  // 57: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
+	34,  // 58: supercluster.v1.InviteMemberResponse.invitation:type_name -> supercluster.v1.Invitation
+	36,  // 59: supercluster.v1.InviteMemberResponse.grants:type_name -> supercluster.v1.MemberGrant
+	63,  // 60: supercluster.v1.InviteMemberResponse.placements:type_name -> supercluster.v1.Placement
+	34,  // 61: supercluster.v1.JoinFederationRequest.invitation:type_name -> supercluster.v1.Invitation
+	41,  // 62: supercluster.v1.JoinFederationResponse.members:type_name -> supercluster.v1.JoinedMember
+	36,  // 63: supercluster.v1.JoinFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
+	63,  // 64: supercluster.v1.JoinFederationResponse.placements:type_name -> supercluster.v1.Placement
+	81,  // 65: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
+	85,  // 66: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
+	80,  // 67: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
+	63,  // 68: supercluster.v1.Roster.placements:type_name -> supercluster.v1.Placement
+	79,  // 69: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
+	34,  // 70: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
+	34,  // 71: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
+	14,  // 72: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
+	14,  // 73: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
+	54,  // 74: supercluster.v1.RemovePeerEverywhereResponse.members:type_name -> supercluster.v1.PeerRemoval
+	84,  // 75: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
+	86,  // 76: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
+	80,  // 77: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
+	5,   // 78: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
+	87,  // 79: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
+	88,  // 80: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	63,  // 81: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
+	63,  // 82: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
+	63,  // 83: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
+	70,  // 84: supercluster.v1.ListPlacementsResponse.changes:type_name -> supercluster.v1.HomeChange
+	81,  // 85: supercluster.v1.HomeChange.time:type_name -> google.protobuf.Timestamp
+	84,  // 86: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	72,  // 87: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
+	89,  // 88: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	90,  // 89: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
+	76,  // 90: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	44,  // 91: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
+	76,  // 92: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	43,  // 93: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
+	76,  // 94: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
+	80,  // 95: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
+	2,   // 96: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15,  // 97: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21,  // 98: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23,  // 99: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25,  // 100: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28,  // 101: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30,  // 102: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33,  // 103: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	46,  // 104: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	37,  // 105: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
+	39,  // 106: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
+	48,  // 107: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	50,  // 108: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	52,  // 109: supercluster.v1.FederationService.RemovePeerEverywhere:input_type -> supercluster.v1.RemovePeerEverywhereRequest
+	55,  // 110: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	57,  // 111: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	59,  // 112: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	61,  // 113: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	64,  // 114: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	66,  // 115: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	68,  // 116: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,   // 117: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17,  // 118: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22,  // 119: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24,  // 120: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27,  // 121: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29,  // 122: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32,  // 123: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	45,  // 124: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	47,  // 125: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	38,  // 126: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
+	40,  // 127: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
+	49,  // 128: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	51,  // 129: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	53,  // 130: supercluster.v1.FederationService.RemovePeerEverywhere:output_type -> supercluster.v1.RemovePeerEverywhereResponse
+	56,  // 131: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	58,  // 132: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	60,  // 133: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	62,  // 134: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	65,  // 135: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	67,  // 136: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	69,  // 137: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	117, // [117:138] is the sub-list for method output_type
+	96,  // [96:117] is the sub-list for method input_type
+	96,  // [96:96] is the sub-list for extension type_name
+	96,  // [96:96] is the sub-list for extension extendee
+	0,   // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -6147,6 +6159,7 @@ func file_supercluster_v1_federation_proto_init() {
 	file_supercluster_v1_rbac_proto_init()
 	file_supercluster_v1_resource_proto_init()
 	file_supercluster_v1_shared_access_proto_init()
+	file_supercluster_v1_survival_proto_init()
 	file_supercluster_v1_federation_proto_msgTypes[4].OneofWrappers = []any{}
 	file_supercluster_v1_federation_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}

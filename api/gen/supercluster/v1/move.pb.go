@@ -83,7 +83,193 @@ func (x MoveCall_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MoveCall_Action.Descriptor instead.
 func (MoveCall_Action) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{10, 0}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{12, 0}
+}
+
+type SetSurvivalRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Survive   Survive                `protobuf:"varint,3,opt,name=survive,proto3,enum=supercluster.v1.Survive" json:"survive,omitempty"`
+	// With SURVIVE_REGION, the region that leads while it is healthy. With SURVIVE_NODE, the new home.
+	// Default: the current home, or the preferred region of a namespace that survives already.
+	Home string `protobuf:"bytes,4,opt,name=home,proto3" json:"home,omitempty"`
+	// The regions that store the namespace, apart from the witness.
+	// Default: those of the existing group, or else the members of the tenant.
+	Regions []string `protobuf:"bytes,5,rep,name=regions,proto3" json:"regions,omitempty"`
+	// A further region with one voter, which stores all data too.
+	Witness string `protobuf:"bytes,6,opt,name=witness,proto3" json:"witness,omitempty"`
+	// Runs the checks and changes nothing.
+	DryRun bool `protobuf:"varint,7,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// The `id` of the previous response. The call then only waits for that change.
+	Id            uint64 `protobuf:"varint,8,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSurvivalRequest) Reset() {
+	*x = SetSurvivalRequest{}
+	mi := &file_supercluster_v1_move_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSurvivalRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSurvivalRequest) ProtoMessage() {}
+
+func (x *SetSurvivalRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_move_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSurvivalRequest.ProtoReflect.Descriptor instead.
+func (*SetSurvivalRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *SetSurvivalRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SetSurvivalRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *SetSurvivalRequest) GetSurvive() Survive {
+	if x != nil {
+		return x.Survive
+	}
+	return Survive_SURVIVE_UNSPECIFIED
+}
+
+func (x *SetSurvivalRequest) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
+func (x *SetSurvivalRequest) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *SetSurvivalRequest) GetWitness() string {
+	if x != nil {
+		return x.Witness
+	}
+	return ""
+}
+
+func (x *SetSurvivalRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *SetSurvivalRequest) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+type SetSurvivalResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Progress *MoveProgress          `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
+	// Identifies the change, once it has begun.
+	Id uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	// The names of the regions that store the namespace afterwards, including the witness.
+	Regions []string `protobuf:"bytes,3,rep,name=regions,proto3" json:"regions,omitempty"`
+	Witness string   `protobuf:"bytes,4,opt,name=witness,proto3" json:"witness,omitempty"`
+	// The preferred leader, or the new home.
+	Home          string `protobuf:"bytes,5,opt,name=home,proto3" json:"home,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSurvivalResponse) Reset() {
+	*x = SetSurvivalResponse{}
+	mi := &file_supercluster_v1_move_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSurvivalResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSurvivalResponse) ProtoMessage() {}
+
+func (x *SetSurvivalResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_move_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSurvivalResponse.ProtoReflect.Descriptor instead.
+func (*SetSurvivalResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *SetSurvivalResponse) GetProgress() *MoveProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *SetSurvivalResponse) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *SetSurvivalResponse) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *SetSurvivalResponse) GetWitness() string {
+	if x != nil {
+		return x.Witness
+	}
+	return ""
+}
+
+func (x *SetSurvivalResponse) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
 }
 
 type MoveHomeRequest struct {
@@ -104,7 +290,7 @@ type MoveHomeRequest struct {
 
 func (x *MoveHomeRequest) Reset() {
 	*x = MoveHomeRequest{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[0]
+	mi := &file_supercluster_v1_move_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -116,7 +302,7 @@ func (x *MoveHomeRequest) String() string {
 func (*MoveHomeRequest) ProtoMessage() {}
 
 func (x *MoveHomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[0]
+	mi := &file_supercluster_v1_move_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -129,7 +315,7 @@ func (x *MoveHomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveHomeRequest.ProtoReflect.Descriptor instead.
 func (*MoveHomeRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{0}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *MoveHomeRequest) GetTenant() string {
@@ -183,7 +369,7 @@ type MoveHomeResponse struct {
 
 func (x *MoveHomeResponse) Reset() {
 	*x = MoveHomeResponse{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[1]
+	mi := &file_supercluster_v1_move_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -195,7 +381,7 @@ func (x *MoveHomeResponse) String() string {
 func (*MoveHomeResponse) ProtoMessage() {}
 
 func (x *MoveHomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[1]
+	mi := &file_supercluster_v1_move_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -208,7 +394,7 @@ func (x *MoveHomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveHomeResponse.ProtoReflect.Descriptor instead.
 func (*MoveHomeResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MoveHomeResponse) GetProgress() *MoveProgress {
@@ -232,7 +418,7 @@ type AdoptRegionRequest struct {
 
 func (x *AdoptRegionRequest) Reset() {
 	*x = AdoptRegionRequest{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[2]
+	mi := &file_supercluster_v1_move_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -244,7 +430,7 @@ func (x *AdoptRegionRequest) String() string {
 func (*AdoptRegionRequest) ProtoMessage() {}
 
 func (x *AdoptRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[2]
+	mi := &file_supercluster_v1_move_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -257,7 +443,7 @@ func (x *AdoptRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptRegionRequest.ProtoReflect.Descriptor instead.
 func (*AdoptRegionRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AdoptRegionRequest) GetRegion() string {
@@ -290,7 +476,7 @@ type AdoptRegionResponse struct {
 
 func (x *AdoptRegionResponse) Reset() {
 	*x = AdoptRegionResponse{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[3]
+	mi := &file_supercluster_v1_move_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -302,7 +488,7 @@ func (x *AdoptRegionResponse) String() string {
 func (*AdoptRegionResponse) ProtoMessage() {}
 
 func (x *AdoptRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[3]
+	mi := &file_supercluster_v1_move_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -315,7 +501,7 @@ func (x *AdoptRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptRegionResponse.ProtoReflect.Descriptor instead.
 func (*AdoptRegionResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AdoptRegionResponse) GetProgress() *MoveProgress {
@@ -341,7 +527,7 @@ type RetireRegionRequest struct {
 
 func (x *RetireRegionRequest) Reset() {
 	*x = RetireRegionRequest{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[4]
+	mi := &file_supercluster_v1_move_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -353,7 +539,7 @@ func (x *RetireRegionRequest) String() string {
 func (*RetireRegionRequest) ProtoMessage() {}
 
 func (x *RetireRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[4]
+	mi := &file_supercluster_v1_move_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -366,7 +552,7 @@ func (x *RetireRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireRegionRequest.ProtoReflect.Descriptor instead.
 func (*RetireRegionRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RetireRegionRequest) GetRegion() string {
@@ -406,7 +592,7 @@ type RetireRegionResponse struct {
 
 func (x *RetireRegionResponse) Reset() {
 	*x = RetireRegionResponse{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[5]
+	mi := &file_supercluster_v1_move_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -418,7 +604,7 @@ func (x *RetireRegionResponse) String() string {
 func (*RetireRegionResponse) ProtoMessage() {}
 
 func (x *RetireRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[5]
+	mi := &file_supercluster_v1_move_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -431,7 +617,7 @@ func (x *RetireRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireRegionResponse.ProtoReflect.Descriptor instead.
 func (*RetireRegionResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RetireRegionResponse) GetProgress() *MoveProgress {
@@ -468,7 +654,7 @@ type MoveProgress struct {
 
 func (x *MoveProgress) Reset() {
 	*x = MoveProgress{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[6]
+	mi := &file_supercluster_v1_move_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -480,7 +666,7 @@ func (x *MoveProgress) String() string {
 func (*MoveProgress) ProtoMessage() {}
 
 func (x *MoveProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[6]
+	mi := &file_supercluster_v1_move_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -493,7 +679,7 @@ func (x *MoveProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveProgress.ProtoReflect.Descriptor instead.
 func (*MoveProgress) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MoveProgress) GetDone() bool {
@@ -581,7 +767,7 @@ type SharedRecords struct {
 
 func (x *SharedRecords) Reset() {
 	*x = SharedRecords{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[7]
+	mi := &file_supercluster_v1_move_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +779,7 @@ func (x *SharedRecords) String() string {
 func (*SharedRecords) ProtoMessage() {}
 
 func (x *SharedRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[7]
+	mi := &file_supercluster_v1_move_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +792,7 @@ func (x *SharedRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRecords.ProtoReflect.Descriptor instead.
 func (*SharedRecords) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SharedRecords) GetTenant() string {
@@ -662,7 +848,7 @@ type MovedPlacement struct {
 
 func (x *MovedPlacement) Reset() {
 	*x = MovedPlacement{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[8]
+	mi := &file_supercluster_v1_move_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +860,7 @@ func (x *MovedPlacement) String() string {
 func (*MovedPlacement) ProtoMessage() {}
 
 func (x *MovedPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[8]
+	mi := &file_supercluster_v1_move_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +873,7 @@ func (x *MovedPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedPlacement.ProtoReflect.Descriptor instead.
 func (*MovedPlacement) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MovedPlacement) GetTenant() string {
@@ -756,7 +942,7 @@ type RecordCount struct {
 
 func (x *RecordCount) Reset() {
 	*x = RecordCount{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[9]
+	mi := &file_supercluster_v1_move_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -768,7 +954,7 @@ func (x *RecordCount) String() string {
 func (*RecordCount) ProtoMessage() {}
 
 func (x *RecordCount) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[9]
+	mi := &file_supercluster_v1_move_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -781,7 +967,7 @@ func (x *RecordCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCount.ProtoReflect.Descriptor instead.
 func (*RecordCount) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RecordCount) GetTenant() string {
@@ -846,7 +1032,7 @@ type MoveCall struct {
 
 func (x *MoveCall) Reset() {
 	*x = MoveCall{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[10]
+	mi := &file_supercluster_v1_move_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +1044,7 @@ func (x *MoveCall) String() string {
 func (*MoveCall) ProtoMessage() {}
 
 func (x *MoveCall) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[10]
+	mi := &file_supercluster_v1_move_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +1057,7 @@ func (x *MoveCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCall.ProtoReflect.Descriptor instead.
 func (*MoveCall) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MoveCall) GetAction() MoveCall_Action {
@@ -959,7 +1145,7 @@ type MoveReport struct {
 
 func (x *MoveReport) Reset() {
 	*x = MoveReport{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[11]
+	mi := &file_supercluster_v1_move_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +1157,7 @@ func (x *MoveReport) String() string {
 func (*MoveReport) ProtoMessage() {}
 
 func (x *MoveReport) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[11]
+	mi := &file_supercluster_v1_move_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +1170,7 @@ func (x *MoveReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReport.ProtoReflect.Descriptor instead.
 func (*MoveReport) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MoveReport) GetHome() []byte {
@@ -1077,7 +1263,7 @@ type MoveConsent struct {
 
 func (x *MoveConsent) Reset() {
 	*x = MoveConsent{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[12]
+	mi := &file_supercluster_v1_move_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1089,7 +1275,7 @@ func (x *MoveConsent) String() string {
 func (*MoveConsent) ProtoMessage() {}
 
 func (x *MoveConsent) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[12]
+	mi := &file_supercluster_v1_move_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1102,7 +1288,7 @@ func (x *MoveConsent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveConsent.ProtoReflect.Descriptor instead.
 func (*MoveConsent) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MoveConsent) GetFrom() []byte {
@@ -1130,7 +1316,24 @@ var File_supercluster_v1_move_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\n" +
-	"\x1asupercluster/v1/move.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/adoption.proto\"\xbf\x01\n" +
+	"\x1asupercluster/v1/move.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/adoption.proto\x1a\x1esupercluster/v1/survival.proto\"\xb1\x02\n" +
+	"\x12SetSurvivalRequest\x12\x1f\n" +
+	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
+	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
+	"\asurvive\x18\x03 \x01(\x0e2\x18.supercluster.v1.SurviveB\n" +
+	"\xbaH\a\x82\x01\x04\x10\x01 \x00R\asurvive\x12\x1b\n" +
+	"\x04home\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04home\x12*\n" +
+	"\aregions\x18\x05 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\b\"\x06r\x04\x10\x01\x18?R\aregions\x12!\n" +
+	"\awitness\x18\x06 \x01(\tB\a\xbaH\x04r\x02\x18?R\awitness\x12\x17\n" +
+	"\adry_run\x18\a \x01(\bR\x06dryRun\x12\x0e\n" +
+	"\x02id\x18\b \x01(\x04R\x02id\"\xa8\x01\n" +
+	"\x13SetSurvivalResponse\x129\n" +
+	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x18\n" +
+	"\aregions\x18\x03 \x03(\tR\aregions\x12\x18\n" +
+	"\awitness\x18\x04 \x01(\tR\awitness\x12\x12\n" +
+	"\x04home\x18\x05 \x01(\tR\x04home\"\xbf\x01\n" +
 	"\x0fMoveHomeRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
@@ -1235,11 +1438,12 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\brecalled\x18\x03 \x03(\v2*.supercluster.v1.MoveConsent.RecalledEntryR\brecalled\x1a]\n" +
 	"\rRecalledEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .supercluster.v1.AdoptedPositionR\x05value:\x028\x012\x8d\x03\n" +
+	"\x05value\x18\x02 \x01(\v2 .supercluster.v1.AdoptedPositionR\x05value:\x028\x012\x90\x04\n" +
 	"\vMoveService\x12s\n" +
 	"\bMoveHome\x12 .supercluster.v1.MoveHomeRequest\x1a!.supercluster.v1.MoveHomeResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/api/v1/federation/move\x12\x84\x01\n" +
 	"\vAdoptRegion\x12#.supercluster.v1.AdoptRegionRequest\x1a$.supercluster.v1.AdoptRegionResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/federation/adopt-region\x12\x81\x01\n" +
-	"\fRetireRegion\x12$.supercluster.v1.RetireRegionRequest\x1a%.supercluster.v1.RetireRegionResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/api/v1/federation/retireB\xb2\x01\n" +
+	"\fRetireRegion\x12$.supercluster.v1.RetireRegionRequest\x1a%.supercluster.v1.RetireRegionResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/api/v1/federation/retire\x12\x80\x01\n" +
+	"\vSetSurvival\x12#.supercluster.v1.SetSurvivalRequest\x1a$.supercluster.v1.SetSurvivalResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/api/v1/federation/survivalB\xb2\x01\n" +
 	"\x13com.supercluster.v1B\tMoveProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (
@@ -1255,62 +1459,69 @@ func file_supercluster_v1_move_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_move_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_move_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_supercluster_v1_move_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_supercluster_v1_move_proto_goTypes = []any{
 	(MoveCall_Action)(0),         // 0: supercluster.v1.MoveCall.Action
-	(*MoveHomeRequest)(nil),      // 1: supercluster.v1.MoveHomeRequest
-	(*MoveHomeResponse)(nil),     // 2: supercluster.v1.MoveHomeResponse
-	(*AdoptRegionRequest)(nil),   // 3: supercluster.v1.AdoptRegionRequest
-	(*AdoptRegionResponse)(nil),  // 4: supercluster.v1.AdoptRegionResponse
-	(*RetireRegionRequest)(nil),  // 5: supercluster.v1.RetireRegionRequest
-	(*RetireRegionResponse)(nil), // 6: supercluster.v1.RetireRegionResponse
-	(*MoveProgress)(nil),         // 7: supercluster.v1.MoveProgress
-	(*SharedRecords)(nil),        // 8: supercluster.v1.SharedRecords
-	(*MovedPlacement)(nil),       // 9: supercluster.v1.MovedPlacement
-	(*RecordCount)(nil),          // 10: supercluster.v1.RecordCount
-	(*MoveCall)(nil),             // 11: supercluster.v1.MoveCall
-	(*MoveReport)(nil),           // 12: supercluster.v1.MoveReport
-	(*MoveConsent)(nil),          // 13: supercluster.v1.MoveConsent
-	nil,                          // 14: supercluster.v1.MoveReport.PositionsEntry
-	nil,                          // 15: supercluster.v1.MoveReport.ExportsEntry
-	nil,                          // 16: supercluster.v1.MoveReport.ImportsEntry
-	nil,                          // 17: supercluster.v1.MoveConsent.RecalledEntry
-	(*MoveState)(nil),            // 18: supercluster.v1.MoveState
-	(*durationpb.Duration)(nil),  // 19: google.protobuf.Duration
-	(*AdoptionStep)(nil),         // 20: supercluster.v1.AdoptionStep
-	(*AdoptedPosition)(nil),      // 21: supercluster.v1.AdoptedPosition
+	(*SetSurvivalRequest)(nil),   // 1: supercluster.v1.SetSurvivalRequest
+	(*SetSurvivalResponse)(nil),  // 2: supercluster.v1.SetSurvivalResponse
+	(*MoveHomeRequest)(nil),      // 3: supercluster.v1.MoveHomeRequest
+	(*MoveHomeResponse)(nil),     // 4: supercluster.v1.MoveHomeResponse
+	(*AdoptRegionRequest)(nil),   // 5: supercluster.v1.AdoptRegionRequest
+	(*AdoptRegionResponse)(nil),  // 6: supercluster.v1.AdoptRegionResponse
+	(*RetireRegionRequest)(nil),  // 7: supercluster.v1.RetireRegionRequest
+	(*RetireRegionResponse)(nil), // 8: supercluster.v1.RetireRegionResponse
+	(*MoveProgress)(nil),         // 9: supercluster.v1.MoveProgress
+	(*SharedRecords)(nil),        // 10: supercluster.v1.SharedRecords
+	(*MovedPlacement)(nil),       // 11: supercluster.v1.MovedPlacement
+	(*RecordCount)(nil),          // 12: supercluster.v1.RecordCount
+	(*MoveCall)(nil),             // 13: supercluster.v1.MoveCall
+	(*MoveReport)(nil),           // 14: supercluster.v1.MoveReport
+	(*MoveConsent)(nil),          // 15: supercluster.v1.MoveConsent
+	nil,                          // 16: supercluster.v1.MoveReport.PositionsEntry
+	nil,                          // 17: supercluster.v1.MoveReport.ExportsEntry
+	nil,                          // 18: supercluster.v1.MoveReport.ImportsEntry
+	nil,                          // 19: supercluster.v1.MoveConsent.RecalledEntry
+	(Survive)(0),                 // 20: supercluster.v1.Survive
+	(*MoveState)(nil),            // 21: supercluster.v1.MoveState
+	(*durationpb.Duration)(nil),  // 22: google.protobuf.Duration
+	(*AdoptionStep)(nil),         // 23: supercluster.v1.AdoptionStep
+	(*AdoptedPosition)(nil),      // 24: supercluster.v1.AdoptedPosition
 }
 var file_supercluster_v1_move_proto_depIdxs = []int32{
-	7,  // 0: supercluster.v1.MoveHomeResponse.progress:type_name -> supercluster.v1.MoveProgress
-	7,  // 1: supercluster.v1.AdoptRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
-	7,  // 2: supercluster.v1.RetireRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
-	9,  // 3: supercluster.v1.MoveProgress.placements:type_name -> supercluster.v1.MovedPlacement
-	10, // 4: supercluster.v1.MoveProgress.remaining:type_name -> supercluster.v1.RecordCount
-	10, // 5: supercluster.v1.MoveProgress.secrets:type_name -> supercluster.v1.RecordCount
-	10, // 6: supercluster.v1.MoveProgress.paused_rotations:type_name -> supercluster.v1.RecordCount
-	8,  // 7: supercluster.v1.MoveProgress.access:type_name -> supercluster.v1.SharedRecords
-	8,  // 8: supercluster.v1.MoveProgress.access_left:type_name -> supercluster.v1.SharedRecords
-	0,  // 9: supercluster.v1.MoveCall.action:type_name -> supercluster.v1.MoveCall.Action
-	18, // 10: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
-	19, // 11: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
-	14, // 12: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
-	15, // 13: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
-	16, // 14: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
-	20, // 15: supercluster.v1.MoveReport.secret_vote:type_name -> supercluster.v1.AdoptionStep
-	17, // 16: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
-	21, // 17: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	21, // 18: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	1,  // 19: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
-	3,  // 20: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
-	5,  // 21: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
-	2,  // 22: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
-	4,  // 23: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
-	6,  // 24: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
-	22, // [22:25] is the sub-list for method output_type
-	19, // [19:22] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	20, // 0: supercluster.v1.SetSurvivalRequest.survive:type_name -> supercluster.v1.Survive
+	9,  // 1: supercluster.v1.SetSurvivalResponse.progress:type_name -> supercluster.v1.MoveProgress
+	9,  // 2: supercluster.v1.MoveHomeResponse.progress:type_name -> supercluster.v1.MoveProgress
+	9,  // 3: supercluster.v1.AdoptRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
+	9,  // 4: supercluster.v1.RetireRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
+	11, // 5: supercluster.v1.MoveProgress.placements:type_name -> supercluster.v1.MovedPlacement
+	12, // 6: supercluster.v1.MoveProgress.remaining:type_name -> supercluster.v1.RecordCount
+	12, // 7: supercluster.v1.MoveProgress.secrets:type_name -> supercluster.v1.RecordCount
+	12, // 8: supercluster.v1.MoveProgress.paused_rotations:type_name -> supercluster.v1.RecordCount
+	10, // 9: supercluster.v1.MoveProgress.access:type_name -> supercluster.v1.SharedRecords
+	10, // 10: supercluster.v1.MoveProgress.access_left:type_name -> supercluster.v1.SharedRecords
+	0,  // 11: supercluster.v1.MoveCall.action:type_name -> supercluster.v1.MoveCall.Action
+	21, // 12: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
+	22, // 13: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
+	16, // 14: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
+	17, // 15: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
+	18, // 16: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
+	23, // 17: supercluster.v1.MoveReport.secret_vote:type_name -> supercluster.v1.AdoptionStep
+	19, // 18: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
+	24, // 19: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	24, // 20: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	3,  // 21: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
+	5,  // 22: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
+	7,  // 23: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
+	1,  // 24: supercluster.v1.MoveService.SetSurvival:input_type -> supercluster.v1.SetSurvivalRequest
+	4,  // 25: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
+	6,  // 26: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
+	8,  // 27: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
+	2,  // 28: supercluster.v1.MoveService.SetSurvival:output_type -> supercluster.v1.SetSurvivalResponse
+	25, // [25:29] is the sub-list for method output_type
+	21, // [21:25] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_move_proto_init() }
@@ -1319,13 +1530,14 @@ func file_supercluster_v1_move_proto_init() {
 		return
 	}
 	file_supercluster_v1_adoption_proto_init()
+	file_supercluster_v1_survival_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_move_proto_rawDesc), len(file_supercluster_v1_move_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

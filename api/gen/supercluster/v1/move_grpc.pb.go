@@ -24,6 +24,7 @@ const (
 	MoveService_MoveHome_FullMethodName     = "/supercluster.v1.MoveService/MoveHome"
 	MoveService_AdoptRegion_FullMethodName  = "/supercluster.v1.MoveService/AdoptRegion"
 	MoveService_RetireRegion_FullMethodName = "/supercluster.v1.MoveService/RetireRegion"
+	MoveService_SetSurvival_FullMethodName  = "/supercluster.v1.MoveService/SetSurvival"
 )
 
 // MoveServiceClient is the client API for MoveService service.
@@ -39,6 +40,9 @@ type MoveServiceClient interface {
 	AdoptRegion(ctx context.Context, in *AdoptRegionRequest, opts ...grpc.CallOption) (*AdoptRegionResponse, error)
 	// RetireRegion moves all homes of this region to another, and has every peer remove this region.
 	RetireRegion(ctx context.Context, in *RetireRegionRequest, opts ...grpc.CallOption) (*RetireRegionResponse, error)
+	// SetSurvival moves a federated namespace to the group of some regions, or back to one region. Call
+	// one of those regions. Once the change has begun, the group finishes it without further calls.
+	SetSurvival(ctx context.Context, in *SetSurvivalRequest, opts ...grpc.CallOption) (*SetSurvivalResponse, error)
 }
 
 type moveServiceClient struct {
@@ -79,6 +83,16 @@ func (c *moveServiceClient) RetireRegion(ctx context.Context, in *RetireRegionRe
 	return out, nil
 }
 
+func (c *moveServiceClient) SetSurvival(ctx context.Context, in *SetSurvivalRequest, opts ...grpc.CallOption) (*SetSurvivalResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetSurvivalResponse)
+	err := c.cc.Invoke(ctx, MoveService_SetSurvival_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MoveServiceServer is the server API for MoveService service.
 // All implementations must embed UnimplementedMoveServiceServer
 // for forward compatibility.
@@ -92,6 +106,9 @@ type MoveServiceServer interface {
 	AdoptRegion(context.Context, *AdoptRegionRequest) (*AdoptRegionResponse, error)
 	// RetireRegion moves all homes of this region to another, and has every peer remove this region.
 	RetireRegion(context.Context, *RetireRegionRequest) (*RetireRegionResponse, error)
+	// SetSurvival moves a federated namespace to the group of some regions, or back to one region. Call
+	// one of those regions. Once the change has begun, the group finishes it without further calls.
+	SetSurvival(context.Context, *SetSurvivalRequest) (*SetSurvivalResponse, error)
 	mustEmbedUnimplementedMoveServiceServer()
 }
 
@@ -110,6 +127,9 @@ func (UnimplementedMoveServiceServer) AdoptRegion(context.Context, *AdoptRegionR
 }
 func (UnimplementedMoveServiceServer) RetireRegion(context.Context, *RetireRegionRequest) (*RetireRegionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RetireRegion not implemented")
+}
+func (UnimplementedMoveServiceServer) SetSurvival(context.Context, *SetSurvivalRequest) (*SetSurvivalResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetSurvival not implemented")
 }
 func (UnimplementedMoveServiceServer) mustEmbedUnimplementedMoveServiceServer() {}
 func (UnimplementedMoveServiceServer) testEmbeddedByValue()                     {}
@@ -186,6 +206,24 @@ func _MoveService_RetireRegion_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _MoveService_SetSurvival_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetSurvivalRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MoveServiceServer).SetSurvival(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: MoveService_SetSurvival_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MoveServiceServer).SetSurvival(ctx, req.(*SetSurvivalRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // MoveService_ServiceDesc is the grpc.ServiceDesc for MoveService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -204,6 +242,10 @@ var MoveService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RetireRegion",
 			Handler:    _MoveService_RetireRegion_Handler,
+		},
+		{
+			MethodName: "SetSurvival",
+			Handler:    _MoveService_SetSurvival_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

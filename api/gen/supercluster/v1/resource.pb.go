@@ -3005,8 +3005,10 @@ type Region struct {
 	// The tenants whose namespace `default` is not federated, and has nothing that the proxies of their
 	// federated namespaces depend on. Peers can serve those proxies without it.
 	SelfContainedTenants []string `protobuf:"bytes,45,rep,name=self_contained_tenants,json=selfContainedTenants,proto3" json:"self_contained_tenants,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Set if this is a group, which has no location, instances or clients of its own.
+	Group         *Group `protobuf:"bytes,46,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Region) Reset() {
@@ -3161,6 +3163,13 @@ func (x *Region) GetDrains() []*Drain {
 func (x *Region) GetSelfContainedTenants() []string {
 	if x != nil {
 		return x.SelfContainedTenants
+	}
+	return nil
+}
+
+func (x *Region) GetGroup() *Group {
+	if x != nil {
+		return x.Group
 	}
 	return nil
 }
@@ -3862,7 +3871,7 @@ var File_supercluster_v1_resource_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\n" +
-	"\x1esupercluster/v1/resource.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/consul.proto\x1a\x1bsupercluster/v1/drain.proto\x1a\x1dsupercluster/v1/routing.proto\"\x8a\x01\n" +
+	"\x1esupercluster/v1/resource.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/consul.proto\x1a\x1bsupercluster/v1/drain.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1esupercluster/v1/survival.proto\"\x8a\x01\n" +
 	"\x04Meta\x12'\n" +
 	"\x0fcreate_revision\x18\x01 \x01(\x04R\x0ecreateRevision\x12'\n" +
 	"\x0fmodify_revision\x18\x02 \x01(\x04R\x0emodifyRevision\x12\x18\n" +
@@ -4088,7 +4097,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\rfeature_level\x18\b \x01(\rR\ffeatureLevel\x12#\n" +
 	"\rvault_address\x18\t \x01(\tR\fvaultAddress\x12!\n" +
 	"\fetcd_address\x18\n" +
-	" \x01(\tR\vetcdAddress\"\xbe\a\n" +
+	" \x01(\tR\vetcdAddress\"\xec\a\n" +
 	"\x06Region\x12%\n" +
 	"\x02id\x18\x01 \x01(\tB\x15\xbaH\x12r\x102\x0e^[0-9a-f]{32}$R\x02id\x12>\n" +
 	"\x04name\x18\x02 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12*\n" +
@@ -4112,7 +4121,8 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"milestones\x12D\n" +
 	"\x0eshared_tenants\x18\x1e \x03(\v2\x1d.supercluster.v1.SharedTenantR\rsharedTenants\x12.\n" +
 	"\x06drains\x18\x1f \x03(\v2\x16.supercluster.v1.DrainR\x06drains\x124\n" +
-	"\x16self_contained_tenants\x18- \x03(\tR\x14selfContainedTenants\"\xe5\x01\n" +
+	"\x16self_contained_tenants\x18- \x03(\tR\x14selfContainedTenants\x12,\n" +
+	"\x05group\x18. \x01(\v2\x16.supercluster.v1.GroupR\x05group\"\xe5\x01\n" +
 	"\fSharedTenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12D\n" +
@@ -4299,6 +4309,7 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 	(*Timeouts)(nil),              // 58: supercluster.v1.Timeouts
 	(*Files)(nil),                 // 59: supercluster.v1.Files
 	(*Drain)(nil),                 // 60: supercluster.v1.Drain
+	(*Group)(nil),                 // 61: supercluster.v1.Group
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	47, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
@@ -4365,23 +4376,24 @@ var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	27, // 61: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
 	26, // 62: supercluster.v1.Region.shared_tenants:type_name -> supercluster.v1.SharedTenant
 	60, // 63: supercluster.v1.Region.drains:type_name -> supercluster.v1.Drain
-	39, // 64: supercluster.v1.SharedTenant.members:type_name -> supercluster.v1.SharedTenant.MembersEntry
-	40, // 65: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
-	29, // 66: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
-	41, // 67: supercluster.v1.RegionSetup.secret_votes:type_name -> supercluster.v1.RegionSetup.SecretVotesEntry
-	42, // 68: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
-	43, // 69: supercluster.v1.PeerSetup.accepts_access:type_name -> supercluster.v1.PeerSetup.AcceptsAccessEntry
-	44, // 70: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	32, // 71: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	45, // 72: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	46, // 73: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	47, // 74: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	35, // 75: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	76, // [76:76] is the sub-list for method output_type
-	76, // [76:76] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	61, // 64: supercluster.v1.Region.group:type_name -> supercluster.v1.Group
+	39, // 65: supercluster.v1.SharedTenant.members:type_name -> supercluster.v1.SharedTenant.MembersEntry
+	40, // 66: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
+	29, // 67: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
+	41, // 68: supercluster.v1.RegionSetup.secret_votes:type_name -> supercluster.v1.RegionSetup.SecretVotesEntry
+	42, // 69: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
+	43, // 70: supercluster.v1.PeerSetup.accepts_access:type_name -> supercluster.v1.PeerSetup.AcceptsAccessEntry
+	44, // 71: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	32, // 72: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	45, // 73: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	46, // 74: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	47, // 75: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	35, // 76: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	77, // [77:77] is the sub-list for method output_type
+	77, // [77:77] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }
@@ -4392,6 +4404,7 @@ func file_supercluster_v1_resource_proto_init() {
 	file_supercluster_v1_consul_proto_init()
 	file_supercluster_v1_drain_proto_init()
 	file_supercluster_v1_routing_proto_init()
+	file_supercluster_v1_survival_proto_init()
 	file_supercluster_v1_resource_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
