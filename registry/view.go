@@ -52,6 +52,7 @@ type View struct {
 	// undecodable names the live records that the view leaves out.
 	undecodable *tree.Map[string, struct{}]
 	instances   int
+	holds       int
 	policy      *rbac.Policy
 }
 
@@ -60,6 +61,8 @@ type contents struct {
 	id        namespaceIDs
 	key       NamespaceKey
 	namespace *pb.Namespace
+	// hold is the epoch of the namespace's hold, or 0.
+	hold uint64
 
 	services *tree.Map[string, *ServiceView]
 	// orphans are checks and statuses whose instance is not there (yet), by slot.
@@ -79,7 +82,7 @@ type contents struct {
 
 func (s *contents) isEmpty() bool {
 	return s.namespace == nil && tree.Of(s.services).Len() == 0 && tree.Of(s.orphans).Len() == 0 && tree.Of(s.policies).Len() == 0 && tree.Of(s.summaries).Len() == 0 &&
-		s.queries.Len() == 0
+		s.queries.Len() == 0 && s.hold == 0
 }
 
 // Empty is the view of a region that has no records.

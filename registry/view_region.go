@@ -332,12 +332,15 @@ func (r *RegionView) idText() string { return hex.EncodeToString(r.ID[:]) }
 // DrainKey is the key of the record with the drains that this region applies to its callers.
 var DrainKey = record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "drain/state"}
 
-// shownSettings is how the view shows the drains, the pinned virtual addresses and the settings of access control.
+// shownSettings is how the view shows the drains, the holds, the pinned virtual addresses and the settings of access control.
 var shownSettings = Shown{
 	scopes{record.ScopeRegion, record.ScopeRegion},
 	func(s *step, r *record.Record) bool {
 		if pin, ok := vip.DecodePin(r); ok {
 			s.changeAddresses(pin.Slot.Tenant()).Pin(pin)
+			return true
+		}
+		if s.setHold(r.Key.Name, r.Attributes.Flags) {
 			return true
 		}
 		if r.Key != DrainKey {
@@ -347,6 +350,7 @@ var shownSettings = Shown{
 		return proto.Unmarshal(r.Value, s.next.drains) == nil
 	},
 	func(s *step, k record.Key, revision uint64) {
+		s.setHold(k.Name, 0)
 		if at, ok := vip.PinnedSlot(k.Name); ok {
 			s.changeAddresses(at.Tenant()).Unpin(at)
 		}

@@ -159,6 +159,9 @@ func encodedSize(op *record.Op) int {
 	if q := op.SetQuota; q != nil {
 		size += 2*envelope + len(q.Tenant) + len(q.Writer.Actor) + len(q.Writer.Message)
 	}
+	if h := op.Hold; h != nil {
+		size += envelope + len(h.Writer.Actor) + len(h.Writer.Message)
+	}
 	if op.Identity != nil {
 		size += len(op.Identity.Name)
 	}

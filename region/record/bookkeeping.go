@@ -14,6 +14,8 @@ type Counters struct {
 	// Quota holds the limits of a tenant. Usage is stored only while one of them is set.
 	Quota Quota
 	Usage Usage
+	// Hold is the epoch of a held namespace. For the system, it has bit ID mod 64 set for each held namespace.
+	Hold uint64
 }
 
 // HasQuota reports whether any limit is set.
@@ -21,6 +23,9 @@ func (n *Counters) HasQuota() bool { return n.Quota != Quota{} }
 
 // quotaCountersFormat is the format of the counters row of a tenant with a quota.
 const quotaCountersFormat = 2
+
+// heldCountersFormat is the format of a counters row with a hold. Such a row has no quota.
+const heldCountersFormat = 3
 
 // AppendCountersKey appends the key of a counters row.
 func AppendCountersKey(dst []byte, tenant, namespace uint32) []byte {
@@ -38,6 +43,9 @@ func DecodeCountersKey(b []byte) (tenant, namespace uint32, err error) {
 
 // AppendCounters appends the value of a counters row.
 func AppendCounters(dst []byte, n *Counters) []byte {
+	if n.Hold != 0 {
+		return appendNumbers(append(dst, heldCountersFormat), []uint64{n.Keys, n.Bytes, n.History, n.Hold})
+	}
 	if n.HasQuota() {
 		dst = appendNumbers(append(dst, quotaCountersFormat), []uint64{n.Keys, n.Bytes, n.History})
 		return appendNumbers(appendNumbers(dst, n.Quota[:]), n.Usage[:])
@@ -51,6 +59,14 @@ func AppendCounters(dst []byte, n *Counters) []byte {
 
 // DecodeCounters reads the value of a counters row.
 func DecodeCounters(b []byte) (n Counters, err error) {
+	if len(b) > 0 && b[0] == heldCountersFormat {
+		c := cursor{b: b[1:]}
+		n = Counters{Keys: c.uint64(), Bytes: c.uint64(), History: c.uint64(), Hold: c.uint64()}
+		if n.Hold == 0 {
+			c.fail()
+		}
+		return n, c.endOf("counters", len(b))
+	}
 	if len(b) > 0 && b[0] == quotaCountersFormat {
 		c := cursor{b: b[1:]}
 		n = Counters{Keys: c.uint64(), Bytes: c.uint64(), History: c.uint64()}

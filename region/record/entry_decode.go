@@ -84,6 +84,8 @@ func (d *opDecoder) body(c *cursor, op *Op) error {
 		op.Identity = &Identity{RegionID: c.id(), Name: c.string()}
 	case OpRaise:
 		op.Raise = &Raise{Level: c.uint32()}
+	case OpHold:
+		op.Hold = c.hold()
 	case OpSetQuota:
 		op.SetQuota = c.setQuota()
 	case OpGrant, OpRevoke, OpRenew, OpCompactKeys, OpAdvance:

@@ -53,6 +53,10 @@ func appendOpBody(dst []byte, op *Op) ([]byte, error) {
 		if b := op.Raise; b != nil {
 			return binary.AppendUvarint(dst, uint64(b.Level)), nil
 		}
+	case OpHold:
+		if op.Hold != nil {
+			return appendHold(dst, op.Hold), nil
+		}
 	case OpSetQuota:
 		if op.SetQuota != nil {
 			return appendSetQuota(dst, op.SetQuota), nil

@@ -135,6 +135,8 @@ type KindRow struct {
 	Since uint32
 	// Effect orders the changes of a backfill, from LevelHardened.
 	Effect Effect
+	// Holding applies in a held namespace, which exists from LevelSurvival.
+	Holding Holding
 }
 
 // Effect is how the records of a kind change which requests reach a service.
@@ -152,73 +154,73 @@ func (e Effect) Admits(put bool) bool { return put && e == Exposes || !put && e 
 
 // kinds has the row of each kind at its number. Rows are unkeyed, so that an incomplete one does not compile.
 var kinds = [...]KindRow{
-	//               name, plural, scope, class, history, since, effect
-	KindTenant:      {"tenant", "tenants", ScopePlaced, NeverLeaves, LevelHistory, 1, Neutral},
-	KindNamespace:   {"namespace", "namespaces", ScopePlaced, NeverLeaves, LevelHistory, 1, Neutral},
-	KindNode:        {"node", "nodes", ScopeRegion, NeverLeaves, 0, 1, Neutral},
-	KindRegion:      {"region", "regions", ScopeRegion, ClassControl, 0, 1, Neutral},
-	KindPlacement:   {"placement", "placements", ScopeRegion, ClassControl, LevelHistory, 1, Neutral},
-	KindInvitation:  {"invitation", "invitations", ScopeRegion, NeverLeaves, 0, 1, Neutral},
-	KindSetting:     {"setting", "settings", ScopeRegion, NeverLeaves, 0, 1, Neutral},
-	KindToken:       {"token", "tokens", ScopeRegion, NeverLeaves, 0, LevelMembers, Neutral},
-	KindMember:      {"member", "members", ScopeRegion, NeverLeaves, 0, LevelMembers, Neutral},
-	KindService:     {"service", "services", ScopePlaced, ClassServices, LevelHistory, 1, Neutral},
-	KindInstance:    {"instance", "instances", ScopeRegion, ClassEndpoints, 0, 1, Neutral},
-	KindCheck:       {"check", "checks", ScopeRegion, ClassEndpoints, 0, 1, Neutral},
-	KindCheckStatus: {"check-status", "check-statuses", ScopeRegion, ClassEndpoints, 0, 1, Neutral},
-	KindRoute:       {"route", "routes", ScopePlaced, ClassConfig, LevelHistory, 1, Exposes},
-	KindConfig:      {"config", "configs", ScopePlaced, ClassConfig, 1, 1, Neutral},
-	KindSummary:     {"summary", "summaries", ScopeRegion, ClassSummaries, 0, 1, Neutral},
-	KindSchema:      {"schema", "schemas", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
-	KindFault:       {"fault", "faults", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
-	KindResilience:  {"resilience", "resilience", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
-	KindTransform:   {"transform", "transforms", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
-	KindGateway:     {"gateway", "gateways", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Exposes},
-	KindCertificate: {"certificate", "certificates", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral},
-	KindTelemetry:   {"telemetry", "telemetry", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
-	KindWAF:         {"waf", "wafs", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects},
-	KindLimit:       {"limit", "limits", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects},
-	KindAccess:      {"access", "access", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects},
-	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
-	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, 0, LevelKinds, Neutral},
+	//               name, plural, scope, class, history, since, effect, holding
+	KindTenant:      {"tenant", "tenants", ScopePlaced, NeverLeaves, LevelHistory, 1, Neutral, Unheld},
+	KindNamespace:   {"namespace", "namespaces", ScopePlaced, NeverLeaves, LevelHistory, 1, Neutral, Unheld},
+	KindNode:        {"node", "nodes", ScopeRegion, NeverLeaves, 0, 1, Neutral, Unheld},
+	KindRegion:      {"region", "regions", ScopeRegion, ClassControl, 0, 1, Neutral, Unheld},
+	KindPlacement:   {"placement", "placements", ScopeRegion, ClassControl, LevelHistory, 1, Neutral, Unheld},
+	KindInvitation:  {"invitation", "invitations", ScopeRegion, NeverLeaves, 0, 1, Neutral, Unheld},
+	KindSetting:     {"setting", "settings", ScopeRegion, NeverLeaves, 0, 1, Neutral, PartlyBarred},
+	KindToken:       {"token", "tokens", ScopeRegion, NeverLeaves, 0, LevelMembers, Neutral, PartlyBarred},
+	KindMember:      {"member", "members", ScopeRegion, NeverLeaves, 0, LevelMembers, Neutral, Unheld},
+	KindService:     {"service", "services", ScopePlaced, ClassServices, LevelHistory, 1, Neutral, Unheld},
+	KindInstance:    {"instance", "instances", ScopeRegion, ClassEndpoints, 0, 1, Neutral, Unheld},
+	KindCheck:       {"check", "checks", ScopeRegion, ClassEndpoints, 0, 1, Neutral, Unheld},
+	KindCheckStatus: {"check-status", "check-statuses", ScopeRegion, ClassEndpoints, 0, 1, Neutral, Unheld},
+	KindRoute:       {"route", "routes", ScopePlaced, ClassConfig, LevelHistory, 1, Exposes, Unheld},
+	KindConfig:      {"config", "configs", ScopePlaced, ClassConfig, 1, 1, Neutral, Unheld},
+	KindSummary:     {"summary", "summaries", ScopeRegion, ClassSummaries, 0, 1, Neutral, Unheld},
+	KindSchema:      {"schema", "schemas", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
+	KindFault:       {"fault", "faults", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
+	KindResilience:  {"resilience", "resilience", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
+	KindTransform:   {"transform", "transforms", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
+	KindGateway:     {"gateway", "gateways", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Exposes, Unheld},
+	KindCertificate: {"certificate", "certificates", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral, Barred},
+	KindTelemetry:   {"telemetry", "telemetry", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
+	KindWAF:         {"waf", "wafs", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects, Unheld},
+	KindLimit:       {"limit", "limits", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects, Unheld},
+	KindAccess:      {"access", "access", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects, Unheld},
+	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
+	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, 0, LevelKinds, Neutral, Unheld},
 
-	KindDropped:        {"dropped", "dropped", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral},
-	KindSuperseded:     {"superseded", "superseded", ScopeRegion, ClassConfig, 0, LevelAdoption, Neutral},
-	KindBackupSchedule: {"backup-schedule", "backup-schedules", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral},
+	KindDropped:        {"dropped", "dropped", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral, Unheld},
+	KindSuperseded:     {"superseded", "superseded", ScopeRegion, ClassConfig, 0, LevelAdoption, Neutral, Unheld},
+	KindBackupSchedule: {"backup-schedule", "backup-schedules", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral, Unheld},
 
-	KindRole:      {"role", "roles", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
-	KindBinding:   {"binding", "bindings", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
-	KindAuditHead: {"audit-head", "audit-heads", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
-	KindWebhook:   {"webhook", "webhooks", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
-	KindFlag:      {"flag", "flags", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Neutral},
-	KindOverride:  {"override", "overrides", ScopeRegion, NeverLeaves, LevelHistory, LevelRecovery, Neutral},
+	KindRole:      {"role", "roles", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, PartlyBarred},
+	KindBinding:   {"binding", "bindings", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, PartlyBarred},
+	KindAuditHead: {"audit-head", "audit-heads", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Unheld},
+	KindWebhook:   {"webhook", "webhooks", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, Unheld},
+	KindFlag:      {"flag", "flags", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Neutral, Unheld},
+	KindOverride:  {"override", "overrides", ScopeRegion, NeverLeaves, LevelHistory, LevelRecovery, Neutral, Unheld},
 
-	KindAuthority:     {"authority", "authorities", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
-	KindSecret:        {"secret", "secrets", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
-	KindSecretValue:   {"secret-value", "secret-values", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
-	KindSecretReplica: {"secret-replica", "secret-replicas", ScopeRegion, ClassConfig, 0, LevelHardened, Neutral},
+	KindAuthority:     {"authority", "authorities", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Unheld},
+	KindSecret:        {"secret", "secrets", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, Barred},
+	KindSecretValue:   {"secret-value", "secret-values", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Barred},
+	KindSecretReplica: {"secret-replica", "secret-replicas", ScopeRegion, ClassConfig, 0, LevelHardened, Neutral, Unheld},
 
-	KindAccessReplica:      {"access-replica", "access-replicas", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral},
-	KindReplicaDigest:      {"replica-digest", "replica-digests", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral},
-	KindCertificateReplica: {"certificate-replica", "certificate-replicas", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral},
-	KindACMEChallenge:      {"acme-challenge", "acme-challenges", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral},
+	KindAccessReplica:      {"access-replica", "access-replicas", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral, Unheld},
+	KindReplicaDigest:      {"replica-digest", "replica-digests", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral, Unheld},
+	KindCertificateReplica: {"certificate-replica", "certificate-replicas", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral, Unheld},
+	KindACMEChallenge:      {"acme-challenge", "acme-challenges", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral, Unheld},
 
-	KindIntention: {"intention", "intentions", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
-	KindMesh:      {"mesh", "meshes", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
-	KindFailover:  {"failover", "failovers", ScopePlaced, ClassConfig, LevelHistory, LevelRecovery, Protects},
+	KindIntention: {"intention", "intentions", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects, Unheld},
+	KindMesh:      {"mesh", "meshes", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects, Unheld},
+	KindFailover:  {"failover", "failovers", ScopePlaced, ClassConfig, LevelHistory, LevelRecovery, Protects, Unheld},
 
-	KindApplySet: {"apply-set", "apply-sets", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral},
+	KindApplySet: {"apply-set", "apply-sets", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral, Unheld},
 
-	KindKV: {"kv", "kv", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
+	KindKV: {"kv", "kv", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Routed},
 
-	KindSession:       {"session", "sessions", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
-	KindPreparedQuery: {"prepared-query", "prepared-queries", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
-	KindEvent:         {"event", "events", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
+	KindSession:       {"session", "sessions", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Routed},
+	KindPreparedQuery: {"prepared-query", "prepared-queries", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Unheld},
+	KindEvent:         {"event", "events", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Transient},
 
-	KindDiscovery: {"discovery", "discoveries", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
-	KindFrontend:  {"frontend", "frontends", ScopeRegion, NeverLeaves, LevelHistory, LevelRecovery, Neutral},
+	KindDiscovery: {"discovery", "discoveries", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, Unheld},
+	KindFrontend:  {"frontend", "frontends", ScopeRegion, NeverLeaves, LevelHistory, LevelRecovery, Neutral, Unheld},
 
-	KindVaultEngine: {"vault-engine", "vault-engines", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral},
+	KindVaultEngine: {"vault-engine", "vault-engines", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral, Barred},
 }
 
 // unknownKind is the row of unknown kinds.

@@ -49,6 +49,9 @@ const (
 
 	// OpRecall remembers the request IDs of former homes. It requires LevelMoves.
 	OpRecall OpType = 32
+
+	// OpHold holds or releases a namespace. It requires LevelSurvival.
+	OpHold OpType = 33
 )
 
 // Op is one operation of a log entry. Only the field for its Type is set.
@@ -71,6 +74,7 @@ type Op struct {
 	Identity *Identity
 	Raise    *Raise
 	SetQuota *SetQuota
+	Hold     *Hold
 
 	Grant       *Grant
 	Revoke      *Revoke
@@ -309,6 +313,10 @@ const (
 	StatusNoLease Status = 15
 	// StatusLocked is a put that would attach a key to the lease of a session, or take it from one.
 	StatusLocked Status = 16
+	// StatusHeld is an operation on the keys or leases of a held namespace, which belongs in another store.
+	StatusHeld Status = 17
+	// StatusSurvives is a change that a held namespace does not support.
+	StatusSurvives Status = 18
 )
 
 // Result is the result of one operation.

@@ -20,6 +20,8 @@ func (op *Op) Level() uint32 {
 		return op.Tenancy.Needs
 	case op.Raise != nil:
 		return max(op.Raise.Level, LevelRaise)
+	case t == OpHold:
+		return LevelSurvival
 	case t == OpRecall || op.Place != nil && op.Place.State != 0 || op.usesDeferral():
 		return LevelMoves
 	case t >= OpSetQuota:

@@ -23,6 +23,8 @@ var refusals = [...]struct {
 	StatusFenced:             {fault.Unavailable, "the region is fenced"},
 	StatusNoLease:            {fault.NotFound, "the lease does not exist"},
 	StatusLocked:             {fault.Conflict, "the key or the lease belongs to a session"},
+	StatusHeld:               {fault.Unavailable, "the keys and leases of the namespace are moving to another store"},
+	StatusSurvives:           {fault.Invalid, "the namespace survives the loss of its region, and does not support the change"},
 }
 
 // Fault converts the result of an operation to an error; nil for OK.
@@ -57,5 +59,5 @@ const MoveRetryNanos = 100e6
 // whether it ran before.
 func (op *Op) race() bool {
 	return op.Type == OpClaim || op.Type == OpTick || op.Type >= OpPeer && op.Type < OpSetQuota ||
-		op.Type == OpRenew || op.Revoke != nil && op.Revoke.Term != 0
+		op.Type == OpRenew || op.Hold != nil && op.Hold.Release || op.Revoke != nil && op.Revoke.Term != 0
 }

@@ -224,6 +224,8 @@ func (m *machine) dispatch(op *record.Op, r *record.Result) error {
 		return m.raise(op.Raise)
 	case op.Type == record.OpSetQuota && op.SetQuota != nil:
 		return m.setQuota(op, r)
+	case op.Type == record.OpHold && op.Hold != nil:
+		return m.hold(op, r)
 	default:
 		if known, err := m.dispatchKeyspace(op, r); known {
 			return err

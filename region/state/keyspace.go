@@ -28,6 +28,9 @@ func (m *machine) compactKeys(c *record.CompactKeys, r *record.Result) error {
 	if ok, err := m.hasNamespace(c.Tenant, c.Namespace, r); err != nil || !ok {
 		return err
 	}
+	if ok, err := m.routedHere(c.Tenant, c.Namespace, r); !ok {
+		return err
+	}
 	floor, err := ownKeyFloor(m.kv, c.Tenant, c.Namespace)
 	if err != nil {
 		return err

@@ -30,6 +30,9 @@ func (m *machine) grant(op *record.Op, r *record.Result) error {
 	if ok, err := m.hasNamespace(g.Lease.Tenant, g.Lease.Namespace, r); err != nil || !ok {
 		return err
 	}
+	if ok, err := m.routedHere(g.Lease.Tenant, g.Lease.Namespace, r); !ok {
+		return err
+	}
 	if m.full() {
 		refuseGrowth(r)
 		return nil
@@ -135,7 +138,10 @@ func (m *machine) revoke(op *record.Op, r *record.Result) error {
 	}
 	if !found || b.Term != 0 && b.Generation != l.Generation {
 		refuseNoLease(r, b.Lease.ID)
-		return nil
+		if b.Term == 0 { // a client's lease may be in the other store
+			_, err = m.routedHere(b.Lease.Tenant, b.Lease.Namespace, r)
+		}
+		return err
 	}
 	m.beginPlan(record.ShardData, b.Writer, b.Trace, op.RequestID)
 	if err := m.planLeaseEnd(&l); err != nil {

@@ -138,7 +138,8 @@ func mayRunAgain(r *record.Result, outcome byte) bool {
 // isTemporary reports whether the cause of a rejection can end without a change to the request.
 func isTemporary(s record.Status) bool {
 	switch s {
-	case record.StatusFenced, record.StatusNotHome, record.StatusFuture, record.StatusStale, record.StatusLocked:
+	case record.StatusFenced, record.StatusNotHome, record.StatusFuture, record.StatusStale, record.StatusLocked,
+		record.StatusHeld, record.StatusSurvives:
 		return true
 	}
 	return false

@@ -172,6 +172,10 @@ func (m *machine) empty(tenant, namespace uint32, name string, r *record.Result)
 	if err != nil {
 		return false, err
 	}
+	if n.n.Hold != 0 {
+		refuse(r, record.StatusSurvives, "namespace %q survives the loss of its region; change it to `--survive node` first", name)
+		return false, nil
+	}
 	if n.n.Keys > 0 {
 		refuse(r, record.StatusNotEmpty, "namespace %q has %d records; delete them first", name, n.n.Keys)
 		return false, nil

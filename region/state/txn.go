@@ -74,6 +74,9 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	if ok, err := (moves{m}).admit(op, r); err != nil || !ok {
 		return err
 	}
+	if ok, err := m.admitRouted(t, r); !ok {
+		return err
+	}
 	if err := m.prefetchTxn(t); err != nil {
 		return err
 	}
@@ -82,6 +85,9 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 		return err
 	}
 	if ok, err := m.writable(list, r); err != nil || !ok {
+		return err
+	}
+	if ok, err := m.admitBarred(op, list, r); !ok {
 		return err
 	}
 	if m.plan.extended {

@@ -1,0 +1,172 @@
+package state
+
+import (
+	"cmp"
+
+	"supercluster/region/record"
+)
+
+// A hold is stored in the counters of its namespace, which every write reads anyway. A setting repeats it for the view.
+
+// hold holds or releases a namespace.
+func (m *machine) hold(op *record.Op, r *record.Result) error {
+	h := op.Hold
+	if h.Epoch == 0 {
+		refuse(r, record.StatusInvalid, "a hold requires an epoch")
+		return nil
+	}
+	if ok, err := m.hasNamespace(h.Tenant, h.Namespace, r); err != nil || !ok {
+		return err
+	}
+	stored, err := m.holdOf(h.Tenant, h.Namespace)
+	switch {
+	case err != nil, h.Release && stored == 0, !h.Release && stored >= h.Epoch:
+		return err
+	case h.Release && stored != h.Epoch:
+		refuse(r, record.StatusStale, "the namespace is held with epoch %d, not %d", stored, h.Epoch)
+		return nil
+	case h.Release:
+		return m.storeHold(op, 0)
+	case stored == 0:
+		if err := checkHoldable(m.kv, h.Tenant, h.Namespace, r); err != nil || r.Status != record.StatusOK {
+			return err
+		}
+	}
+	return m.storeHold(op, h.Epoch)
+}
+
+// storeHold sets the epoch of a hold. 0 removes it.
+func (m *machine) storeHold(op *record.Op, epoch uint64) error {
+	h := op.Hold
+	if err := m.describe(op, record.HoldKey(h.Tenant, h.Namespace), nil, epoch == 0, epoch, h.Writer, record.Trace{}); err != nil {
+		return err
+	}
+	if err := m.setHold(h.Tenant, h.Namespace, epoch); err != nil {
+		return err
+	}
+	var filter uint64
+	err := EachHold(m.kv, func(_, namespace uint32, _ uint64) error {
+		filter |= holdBit(namespace)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return m.setHold(0, 0, filter)
+}
+
+// holdBit is the bit of a namespace in the filter that the counters of the system have.
+func holdBit(namespace uint32) uint64 { return 1 << (namespace % 64) }
+
+func (m *machine) holdOf(tenant, namespace uint32) (uint64, error) {
+	t, err := m.tally(tenant, namespace)
+	if err != nil {
+		return 0, err
+	}
+	return t.n.Hold, nil
+}
+
+func (m *machine) setHold(tenant, namespace uint32, value uint64) error {
+	t, err := m.tally(tenant, namespace)
+	if err == nil {
+		t.n.Hold, t.dirty = value, true
+	}
+	return err
+}
+
+// EachHold calls fn with each held namespace, in the order of their IDs.
+func EachHold(r Reader, fn func(tenant, namespace uint32, epoch uint64) error) error {
+	rng := record.Range{Kind: record.KindSetting, Scope: record.ScopeRegion, From: record.HoldPrefix, To: record.PrefixEnd(record.HoldPrefix)}
+	var failed error
+	err := EachRecord(r, rng, 0, func(rec *record.Record) bool {
+		if tenant, namespace, ok := record.HeldNamespace(rec.Key.Name); ok {
+			failed = fn(tenant, namespace, rec.Attributes.Flags)
+		}
+		return failed == nil
+	})
+	return cmp.Or(err, failed)
+}
+
+// routedHere rejects an operation on the keys or leases of a held namespace, and returns false.
+func (m *machine) routedHere(tenant, namespace uint32, r *record.Result) (bool, error) {
+	if namespace == 0 { // the counters of the system have no epoch
+		return true, nil
+	}
+	epoch, err := m.holdOf(tenant, namespace)
+	if epoch != 0 {
+		refuse(r, record.StatusHeld, "the keys and leases of the namespace are moving to another store; try again")
+	}
+	return err == nil && epoch == 0, err
+}
+
+// admitRouted rejects a transaction that mentions the keys of a held namespace. Comparisons and reads count too, because
+// their results would come from the wrong store.
+func (m *machine) admitRouted(t *record.Txn, r *record.Result) (bool, error) {
+	for i := range t.Compare {
+		if k := &t.Compare[i].Key; k.Kind.Row().Holding.IsRouted() {
+			if ok, err := m.routedHere(k.Tenant, k.Namespace, r); !ok {
+				return false, err
+			}
+		}
+	}
+	for _, list := range [2][]record.TxnOp{t.Then, t.Else} {
+		for i := range list {
+			ok, err := true, error(nil)
+			if list[i].Type == record.TxnNested {
+				ok, err = m.admitRouted(list[i].Txn, r)
+			} else if _, tenant, namespace, kind := target(&list[i]); kind.Row().Holding.IsRouted() {
+				ok, err = m.routedHere(tenant, namespace, r)
+			}
+			if !ok {
+				return false, err
+			}
+		}
+	}
+	return true, nil
+}
+
+// admitBarred rejects a list that puts a record which a held namespace cannot have. Healing is exempt, because the hold
+// of a restored region may have been released before the record was written.
+func (m *machine) admitBarred(op *record.Op, list []record.TxnOp, r *record.Result) (bool, error) {
+	for i := range list {
+		if list[i].Type != record.TxnPut || op.Type == record.OpHeal {
+			continue
+		}
+		what, err := m.barred(&list[i])
+		if err != nil {
+			return false, err
+		}
+		if what != "" {
+			refuse(r, record.StatusSurvives, "the namespace survives the loss of its region, and %s are not supported there yet", what)
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// barred describes the record of a put if a hold rejects it.
+func (m *machine) barred(put *record.TxnOp) (what string, err error) {
+	var o owner
+	switch put.Key.Kind.Row().Holding {
+	case record.Barred:
+		o = owner{tenant: put.Key.Tenant, namespace: put.Key.Namespace}
+	case record.PartlyBarred:
+		filter, err := m.holdOf(0, 0)
+		if err != nil || filter == 0 {
+			return "", err
+		}
+		if o = ownerOf(put.Key, put.Value); o.shared {
+			o.namespace, err = m.namespaceID(o.tenant, DefaultName)
+		}
+		if err != nil || filter&holdBit(o.namespace) == 0 {
+			return "", err
+		}
+	}
+	if o.namespace == 0 {
+		return "", nil
+	}
+	if epoch, err := m.holdOf(o.tenant, o.namespace); err != nil || epoch == 0 {
+		return "", err
+	}
+	return cmp.Or(o.what, barredName(put.Key.Kind)), nil
+}

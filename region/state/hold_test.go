@@ -1,0 +1,145 @@
+package state_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry/rbac"
+)
+
+func holdOp(namespace uint32, epoch uint64, release bool) record.Op {
+	return record.Op{Type: record.OpHold, Hold: &record.Hold{Tenant: 1, Namespace: namespace, Epoch: epoch, Release: release}}
+}
+
+// holdWorld has the namespaces default (1) and prod (2).
+func holdWorld(t *testing.T) *replica {
+	t.Helper()
+	w := newWorld(t)
+	for _, line := range []string{"identity 1 dc1", "raise 8", "claim 2 1", "ns-create default prod"} {
+		w.ok(t, line)
+	}
+	return w
+}
+
+func (w *replica) wantHolds(t *testing.T, want string) {
+	t.Helper()
+	got := ""
+	err := state.EachHold(w.kv, func(tenant, namespace uint32, epoch uint64) error {
+		got += fmt.Sprintf("%d.%d=%d ", tenant, namespace, epoch)
+		return nil
+	})
+	if err != nil || strings.TrimSpace(got) != want {
+		t.Errorf("the holds are %q, want %q: %v", got, want, err)
+	}
+}
+
+func TestHold_Epochs(t *testing.T) {
+	w := holdWorld(t)
+	w.refused(t, holdOp(2, 0, false), record.StatusInvalid, "epoch")
+	w.refused(t, holdOp(9, 1, false), record.StatusNotFound, "no namespace")
+	w.take(t, holdOp(2, 5, false), holdOp(2, 3, false), holdOp(1, 1, false), holdOp(1, 2, false))
+	w.wantHolds(t, "1.1=2 1.2=5")
+	w.refused(t, holdOp(2, 3, true), record.StatusStale, "epoch 5")
+	w.refused(t, holdOp(2, 6, true), record.StatusStale, "epoch 5")
+	w.refused(t, mustParse(t, "ns-delete default prod"), record.StatusSurvives, "survives")
+	w.take(t, holdOp(2, 5, true), holdOp(2, 5, true))
+	w.wantHolds(t, "1.1=2")
+	w.ok(t, "ns-delete default prod")
+}
+
+func TestHold_KeysBelongElsewhere(t *testing.T) {
+	w := holdWorld(t)
+	for what, ops := range map[string][2]record.Op{
+		"keys":             {keyTxn(putKey("a", 1, 0)), keyTxn(deleteKeys("a"))},
+		"leases":           {grantOp(7, 5, false), revokeOp(7)},
+		"sessions, leases": {sessionOp("s", false, 0), endSessionOp("s")},
+	} {
+		w.take(t, ops[0])
+		w.refused(t, holdOp(1, 1, false), record.StatusNotEmpty, ": "+what+";")
+		w.take(t, ops[1])
+	}
+	w.ok(t, "put event:e 1")
+	w.take(t, holdOp(1, 1, false))
+	compare, nested, retried := keyTxn(), keyTxn(), keyTxn(putKey("a", 1, 0))
+	compare.Txn.Compare = []record.Compare{{Key: record.KVKey(1, 1, "a"), Target: record.CompareLock, Operator: record.CompareEqual}}
+	nested.Txn.Else = []record.TxnOp{{Type: record.TxnNested, Txn: compare.Txn}}
+	retried.Tenant, retried.RequestID = 1, "r"
+	for _, op := range []record.Op{
+		retried, compare, nested, keyTxn(deleteKeys("")), keyTxn(record.TxnOp{Type: record.TxnGet, Key: record.KVKey(1, 1, "a")}),
+		keyTxn(step(record.StepAcquire, "a", "s", 1)), grantOp(7, 5, false), sessionOp("s", false, 0), revokeOp(7),
+		compactKeysOp(1, 2), mustParse(t, "put event:f 1"),
+	} {
+		w.refused(t, op, record.StatusHeld, "another store")
+	}
+	for _, line := range []string{"put kv@1.2:a 1", "put instance:i 1", "put config:c 1", "put webhook:w 1", "put override:o 1"} {
+		w.ok(t, line)
+	}
+	w.take(t, holdOp(1, 1, true), retried)
+	w.key(t, "a")
+}
+
+func TestHold_BarredRecords(t *testing.T) {
+	token := record.Key{Kind: record.KindToken, Scope: record.ScopeRegion, Name: "api/a"}
+	data := func(kind record.Kind) record.Key {
+		return record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 2, Kind: kind, Scope: record.ScopeRegion, Name: "a"}
+	}
+	regions := []string{"ab"}
+	for _, c := range []struct {
+		what      string
+		namespace uint32 // 0 if no hold affects the record
+		key       record.Key
+		value     proto.Message
+	}{
+		{"secrets", 2, data(record.KindSecret), nil},
+		{"secrets", 2, data(record.KindSecretValue), nil},
+		{"certificates", 2, data(record.KindCertificate), nil},
+		{"Vault mounts", 2, data(record.KindVaultEngine), nil},
+		{"Vault policies and login methods", 2, rbac.SettingKey(rbac.RealmName(1, 2, "vault") + "policy/a"), nil},
+		{"Consul ACLs", 2, rbac.SettingKey(rbac.RealmName(1, 2, "consul") + "policy/a"), nil},
+		{"etcd users and roles", 2, rbac.SettingKey("access/etcd/1/2/user/a"), nil},
+		{"Vault and Consul tokens", 2, token, &pb.StoredToken{TenantId: 1, Grant: &pb.StoredGrant{Api: "vault", NamespaceId: 2}}},
+		{"shared tokens", 1, token, &pb.StoredToken{TenantId: 1, Regions: regions}},
+		{"shared tokens", 1, rbac.Item{Tenant: 1, Type: rbac.ItemToken, Name: "a@eu"}.Key(), nil},
+		{"shared roles", 1, rbac.Key(record.KindRole, 1, "a"), &pb.Role{Name: "a", Regions: regions}},
+		{"shared bindings", 1, rbac.Key(record.KindBinding, 1, "a"), &pb.Binding{Name: "a", Regions: regions}},
+		{"a local token", 0, token, &pb.StoredToken{TenantId: 1}},
+		{"another tenant's token", 0, token, &pb.StoredToken{TenantId: 2, Regions: regions}},
+		{"a local role", 0, rbac.Key(record.KindRole, 1, "a"), &pb.Role{Name: "a"}},
+		{"a link", 0, rbac.Item{Tenant: 1, Type: rbac.ItemLink, Name: "ab"}.Key(), nil},
+		{"an issuer", 0, rbac.SettingKey(rbac.IssuerPrefix + "a"), nil},
+		{"an empty realm", 0, rbac.SettingKey(rbac.RealmName(1, 2, "vault") + "state"), nil},
+	} {
+		t.Run(c.what, func(t *testing.T) {
+			value, err := proto.Marshal(c.value)
+			if err != nil {
+				t.Fatal(err)
+			}
+			w := holdWorld(t)
+			put, remove := keyTxn(record.TxnOp{Type: record.TxnPut, Key: c.key, Value: value}), keyTxn(record.TxnOp{Type: record.TxnDelete, Key: c.key})
+			put.Txn.Shard, remove.Txn.Shard = c.key.Shard, c.key.Shard
+			if c.namespace == 0 {
+				w.take(t, put, holdOp(1, 1, false), holdOp(2, 1, false), put)
+				return
+			}
+			w.take(t, put, holdOp(3-c.namespace, 1, false), put)
+			w.refused(t, holdOp(c.namespace, 1, false), record.StatusNotEmpty, ": "+c.what+";")
+			if err := state.Holdable(w.kv, 1, c.namespace); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), c.what) {
+				t.Errorf("Holdable returned %v", err)
+			}
+			w.take(t, remove)
+			if err := state.Holdable(w.kv, 1, c.namespace); err != nil {
+				t.Errorf("Holdable returned %v without the record", err)
+			}
+			w.take(t, holdOp(c.namespace, 1, false))
+			w.refused(t, put, record.StatusSurvives, "its region, and "+c.what+" are not supported there yet")
+			w.take(t, holdOp(c.namespace, 1, true), put)
+		})
+	}
+}
