@@ -16625,6 +16625,15 @@ components:
                     description: |-
                         The region's votes on who takes over the secrets of a lost region. The key is
                          LOST_REGION_ID/TENANT_UID/NAMESPACE, and the value an encoded AdoptionStep.
+                signed_peers:
+                    type: string
+                    description: |-
+                        A signature by the region's feed key, followed by an encoded PeerList. Only a region with
+                         `federation.host-group` has it. Its peers return it when the region has lost its data.
+                    format: bytes
+                returns_peers:
+                    type: boolean
+                    description: Whether the region returns the `signed_peers` of its peers. Release 0.4.0 does not.
             description: RegionSetup holds the federation settings of a region that are not in its placements or channels.
         RegionSubject:
             type: object

@@ -5318,6 +5318,203 @@ func (x *JoinResponse) GetRoster() *Roster {
 	return nil
 }
 
+// PeerList names the current peers of a region. Lists are ordered by incarnation, and then by revision.
+type PeerList struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// The system revision at which the list was made.
+	Revision      uint64        `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	Peers         []*ListedPeer `protobuf:"bytes,3,rep,name=peers,proto3" json:"peers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerList) Reset() {
+	*x = PeerList{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerList) ProtoMessage() {}
+
+func (x *PeerList) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerList.ProtoReflect.Descriptor instead.
+func (*PeerList) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *PeerList) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *PeerList) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *PeerList) GetPeers() []*ListedPeer {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
+// ListedPeer is an entry of a PeerList.
+type ListedPeer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The name that the peer had when it joined.
+	Name    string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	FeedKey []byte `protobuf:"bytes,3,opt,name=feed_key,json=feedKey,proto3" json:"feed_key,omitempty"`
+	// Whether the peer would return the list.
+	ReturnsPeers  bool `protobuf:"varint,4,opt,name=returns_peers,json=returnsPeers,proto3" json:"returns_peers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListedPeer) Reset() {
+	*x = ListedPeer{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListedPeer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListedPeer) ProtoMessage() {}
+
+func (x *ListedPeer) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListedPeer.ProtoReflect.Descriptor instead.
+func (*ListedPeer) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *ListedPeer) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ListedPeer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ListedPeer) GetFeedKey() []byte {
+	if x != nil {
+		return x.FeedKey
+	}
+	return nil
+}
+
+func (x *ListedPeer) GetReturnsPeers() bool {
+	if x != nil {
+		return x.ReturnsPeers
+	}
+	return false
+}
+
+// RejoinRequest shows a region that may have lost its data that the sender was its peer.
+type RejoinRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sender's ID, name, keys and addresses.
+	Region *SignedRegion `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	// The recipient's `signed_peers`, as the sender has last imported them.
+	SignedPeers []byte `protobuf:"bytes,2,opt,name=signed_peers,json=signedPeers,proto3" json:"signed_peers,omitempty"`
+	// The signed head of the recipient's first channel, as in JoinRequest.
+	Head          []byte `protobuf:"bytes,3,opt,name=head,proto3" json:"head,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RejoinRequest) Reset() {
+	*x = RejoinRequest{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RejoinRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RejoinRequest) ProtoMessage() {}
+
+func (x *RejoinRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RejoinRequest.ProtoReflect.Descriptor instead.
+func (*RejoinRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *RejoinRequest) GetRegion() *SignedRegion {
+	if x != nil {
+		return x.Region
+	}
+	return nil
+}
+
+func (x *RejoinRequest) GetSignedPeers() []byte {
+	if x != nil {
+		return x.SignedPeers
+	}
+	return nil
+}
+
+func (x *RejoinRequest) GetHead() []byte {
+	if x != nil {
+		return x.Head
+	}
+	return nil
+}
+
 // AddressExchange is the request and the response with which peers tell each other their addresses.
 type AddressExchange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5332,7 +5529,7 @@ type AddressExchange struct {
 
 func (x *AddressExchange) Reset() {
 	*x = AddressExchange{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[73]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5344,7 +5541,7 @@ func (x *AddressExchange) String() string {
 func (*AddressExchange) ProtoMessage() {}
 
 func (x *AddressExchange) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[73]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5357,7 +5554,7 @@ func (x *AddressExchange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressExchange.ProtoReflect.Descriptor instead.
 func (*AddressExchange) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{73}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AddressExchange) GetRegion() *SignedRegion {
@@ -5388,7 +5585,7 @@ type SignedRegion struct {
 
 func (x *SignedRegion) Reset() {
 	*x = SignedRegion{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[74]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5400,7 +5597,7 @@ func (x *SignedRegion) String() string {
 func (*SignedRegion) ProtoMessage() {}
 
 func (x *SignedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[74]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5413,7 +5610,7 @@ func (x *SignedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedRegion.ProtoReflect.Descriptor instead.
 func (*SignedRegion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{74}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SignedRegion) GetDocument() []byte {
@@ -5852,7 +6049,21 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\fJoinResponse\x125\n" +
 	"\x06region\x18\x02 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12\x12\n" +
 	"\x04head\x18\x03 \x01(\fR\x04head\x12/\n" +
-	"\x06roster\x18\x04 \x01(\v2\x17.supercluster.v1.RosterR\x06rosterJ\x04\b\x01\x10\x02\"y\n" +
+	"\x06roster\x18\x04 \x01(\v2\x17.supercluster.v1.RosterR\x06rosterJ\x04\b\x01\x10\x02\"{\n" +
+	"\bPeerList\x12 \n" +
+	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x121\n" +
+	"\x05peers\x18\x03 \x03(\v2\x1b.supercluster.v1.ListedPeerR\x05peers\"p\n" +
+	"\n" +
+	"ListedPeer\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
+	"\bfeed_key\x18\x03 \x01(\fR\afeedKey\x12#\n" +
+	"\rreturns_peers\x18\x04 \x01(\bR\freturnsPeers\"}\n" +
+	"\rRejoinRequest\x125\n" +
+	"\x06region\x18\x01 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12!\n" +
+	"\fsigned_peers\x18\x02 \x01(\fR\vsignedPeers\x12\x12\n" +
+	"\x04head\x18\x03 \x01(\fR\x04head\"y\n" +
 	"\x0fAddressExchange\x125\n" +
 	"\x06region\x18\x01 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12/\n" +
 	"\x06others\x18\x02 \x03(\v2\x17.supercluster.v1.RegionR\x06others\"H\n" +
@@ -5911,7 +6122,7 @@ func file_supercluster_v1_federation_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_federation_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
+var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
 var file_supercluster_v1_federation_proto_goTypes = []any{
 	(Fence)(0),                           // 0: supercluster.v1.Fence
 	(ReachState)(0),                      // 1: supercluster.v1.ReachState
@@ -5988,27 +6199,30 @@ var file_supercluster_v1_federation_proto_goTypes = []any{
 	(*ForwardedScope)(nil),               // 72: supercluster.v1.ForwardedScope
 	(*JoinRequest)(nil),                  // 73: supercluster.v1.JoinRequest
 	(*JoinResponse)(nil),                 // 74: supercluster.v1.JoinResponse
-	(*AddressExchange)(nil),              // 75: supercluster.v1.AddressExchange
-	(*SignedRegion)(nil),                 // 76: supercluster.v1.SignedRegion
-	nil,                                  // 77: supercluster.v1.StoredRecovery.HeadsEntry
-	nil,                                  // 78: supercluster.v1.StoredRecovery.AskedEntry
-	nil,                                  // 79: supercluster.v1.MemberApplication.TenantsEntry
-	(*Region)(nil),                       // 80: supercluster.v1.Region
-	(*timestamppb.Timestamp)(nil),        // 81: google.protobuf.Timestamp
-	(*GroupStatus)(nil),                  // 82: supercluster.v1.GroupStatus
-	(*RecoveredIncarnation)(nil),         // 83: supercluster.v1.RecoveredIncarnation
-	(*durationpb.Duration)(nil),          // 84: google.protobuf.Duration
-	(*SharedTenant)(nil),                 // 85: supercluster.v1.SharedTenant
-	(*RegionCost)(nil),                   // 86: supercluster.v1.RegionCost
-	(*LinkAccess)(nil),                   // 87: supercluster.v1.LinkAccess
-	(*Meta)(nil),                         // 88: supercluster.v1.Meta
-	(*Identity)(nil),                     // 89: supercluster.v1.Identity
-	(*SharedToken)(nil),                  // 90: supercluster.v1.SharedToken
+	(*PeerList)(nil),                     // 75: supercluster.v1.PeerList
+	(*ListedPeer)(nil),                   // 76: supercluster.v1.ListedPeer
+	(*RejoinRequest)(nil),                // 77: supercluster.v1.RejoinRequest
+	(*AddressExchange)(nil),              // 78: supercluster.v1.AddressExchange
+	(*SignedRegion)(nil),                 // 79: supercluster.v1.SignedRegion
+	nil,                                  // 80: supercluster.v1.StoredRecovery.HeadsEntry
+	nil,                                  // 81: supercluster.v1.StoredRecovery.AskedEntry
+	nil,                                  // 82: supercluster.v1.MemberApplication.TenantsEntry
+	(*Region)(nil),                       // 83: supercluster.v1.Region
+	(*timestamppb.Timestamp)(nil),        // 84: google.protobuf.Timestamp
+	(*GroupStatus)(nil),                  // 85: supercluster.v1.GroupStatus
+	(*RecoveredIncarnation)(nil),         // 86: supercluster.v1.RecoveredIncarnation
+	(*durationpb.Duration)(nil),          // 87: google.protobuf.Duration
+	(*SharedTenant)(nil),                 // 88: supercluster.v1.SharedTenant
+	(*RegionCost)(nil),                   // 89: supercluster.v1.RegionCost
+	(*LinkAccess)(nil),                   // 90: supercluster.v1.LinkAccess
+	(*Meta)(nil),                         // 91: supercluster.v1.Meta
+	(*Identity)(nil),                     // 92: supercluster.v1.Identity
+	(*SharedToken)(nil),                  // 93: supercluster.v1.SharedToken
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
-	80,  // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
+	83,  // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
 	0,   // 1: supercluster.v1.GetFederationResponse.fence:type_name -> supercluster.v1.Fence
-	81,  // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
+	84,  // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
 	14,  // 3: supercluster.v1.GetFederationResponse.peers:type_name -> supercluster.v1.Peer
 	13,  // 4: supercluster.v1.GetFederationResponse.disagreements:type_name -> supercluster.v1.Disagreement
 	12,  // 5: supercluster.v1.GetFederationResponse.healing:type_name -> supercluster.v1.Healing
@@ -6016,54 +6230,54 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	4,   // 7: supercluster.v1.GetFederationResponse.problems:type_name -> supercluster.v1.FederationProblem
 	5,   // 8: supercluster.v1.GetFederationResponse.recovery:type_name -> supercluster.v1.Recovery
 	36,  // 9: supercluster.v1.GetFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
-	82,  // 10: supercluster.v1.GetFederationResponse.group:type_name -> supercluster.v1.GroupStatus
+	85,  // 10: supercluster.v1.GetFederationResponse.group:type_name -> supercluster.v1.GroupStatus
 	4,   // 11: supercluster.v1.Recovery.obstacles:type_name -> supercluster.v1.FederationProblem
-	77,  // 12: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
-	78,  // 13: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
-	83,  // 14: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	80,  // 12: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
+	81,  // 13: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
+	86,  // 14: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
 	12,  // 15: supercluster.v1.StoredRecovery.report:type_name -> supercluster.v1.Healing
 	5,   // 16: supercluster.v1.StoredRecovery.status:type_name -> supercluster.v1.Recovery
-	84,  // 17: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
+	87,  // 17: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
 	9,   // 18: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
 	10,  // 19: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
 	8,   // 20: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
-	84,  // 21: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
+	87,  // 21: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
 	1,   // 22: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
-	84,  // 23: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
-	84,  // 24: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
-	84,  // 25: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
-	84,  // 26: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
-	84,  // 27: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
-	84,  // 28: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
-	84,  // 29: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
-	84,  // 30: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
-	84,  // 31: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
-	84,  // 32: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
-	84,  // 33: supercluster.v1.RegionReach.frozen_for:type_name -> google.protobuf.Duration
-	84,  // 34: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
+	87,  // 23: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
+	87,  // 24: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
+	87,  // 25: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
+	87,  // 26: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
+	87,  // 27: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
+	87,  // 28: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
+	87,  // 29: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
+	87,  // 30: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
+	87,  // 31: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
+	87,  // 32: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
+	87,  // 33: supercluster.v1.RegionReach.frozen_for:type_name -> google.protobuf.Duration
+	87,  // 34: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
 	11,  // 35: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
-	81,  // 36: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
-	84,  // 37: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
-	81,  // 38: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
-	80,  // 39: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
-	84,  // 40: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
-	81,  // 41: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
-	84,  // 42: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
+	84,  // 36: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
+	87,  // 37: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
+	84,  // 38: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
+	83,  // 39: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
+	87,  // 40: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
+	84,  // 41: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
+	87,  // 42: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
 	16,  // 43: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
 	18,  // 44: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
 	19,  // 45: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
-	84,  // 46: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
+	87,  // 46: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
 	20,  // 47: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
 	19,  // 48: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
 	19,  // 49: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
-	84,  // 50: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
+	87,  // 50: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
 	26,  // 51: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
 	18,  // 52: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
 	31,  // 53: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
-	84,  // 54: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
-	81,  // 55: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	87,  // 54: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
+	84,  // 55: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
 	35,  // 56: supercluster.v1.Invitation.share:type_name -> supercluster.v1.InvitationShare
-	84,  // 57: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
+	87,  // 57: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
 	34,  // 58: supercluster.v1.InviteMemberResponse.invitation:type_name -> supercluster.v1.Invitation
 	36,  // 59: supercluster.v1.InviteMemberResponse.grants:type_name -> supercluster.v1.MemberGrant
 	63,  // 60: supercluster.v1.InviteMemberResponse.placements:type_name -> supercluster.v1.Placement
@@ -6071,84 +6285,86 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	41,  // 62: supercluster.v1.JoinFederationResponse.members:type_name -> supercluster.v1.JoinedMember
 	36,  // 63: supercluster.v1.JoinFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
 	63,  // 64: supercluster.v1.JoinFederationResponse.placements:type_name -> supercluster.v1.Placement
-	81,  // 65: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
-	85,  // 66: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
-	80,  // 67: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
+	84,  // 65: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
+	88,  // 66: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
+	83,  // 67: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
 	63,  // 68: supercluster.v1.Roster.placements:type_name -> supercluster.v1.Placement
-	79,  // 69: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
+	82,  // 69: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
 	34,  // 70: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
 	34,  // 71: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
 	14,  // 72: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
 	14,  // 73: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
 	54,  // 74: supercluster.v1.RemovePeerEverywhereResponse.members:type_name -> supercluster.v1.PeerRemoval
-	84,  // 75: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
-	86,  // 76: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
-	80,  // 77: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
+	87,  // 75: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
+	89,  // 76: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
+	83,  // 77: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
 	5,   // 78: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
-	87,  // 79: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
-	88,  // 80: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	90,  // 79: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
+	91,  // 80: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
 	63,  // 81: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
 	63,  // 82: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
 	63,  // 83: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
 	70,  // 84: supercluster.v1.ListPlacementsResponse.changes:type_name -> supercluster.v1.HomeChange
-	81,  // 85: supercluster.v1.HomeChange.time:type_name -> google.protobuf.Timestamp
-	84,  // 86: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	84,  // 85: supercluster.v1.HomeChange.time:type_name -> google.protobuf.Timestamp
+	87,  // 86: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
 	72,  // 87: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	89,  // 88: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	90,  // 89: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
-	76,  // 90: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	92,  // 88: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	93,  // 89: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
+	79,  // 90: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
 	44,  // 91: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
-	76,  // 92: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	79,  // 92: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
 	43,  // 93: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
-	76,  // 94: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
-	80,  // 95: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
-	2,   // 96: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	15,  // 97: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	21,  // 98: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	23,  // 99: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	25,  // 100: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	28,  // 101: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	30,  // 102: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	33,  // 103: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	46,  // 104: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	37,  // 105: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
-	39,  // 106: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
-	48,  // 107: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	50,  // 108: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	52,  // 109: supercluster.v1.FederationService.RemovePeerEverywhere:input_type -> supercluster.v1.RemovePeerEverywhereRequest
-	55,  // 110: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	57,  // 111: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	59,  // 112: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	61,  // 113: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	64,  // 114: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	66,  // 115: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	68,  // 116: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,   // 117: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	17,  // 118: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	22,  // 119: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	24,  // 120: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	27,  // 121: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	29,  // 122: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	32,  // 123: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	45,  // 124: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	47,  // 125: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	38,  // 126: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
-	40,  // 127: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
-	49,  // 128: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	51,  // 129: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	53,  // 130: supercluster.v1.FederationService.RemovePeerEverywhere:output_type -> supercluster.v1.RemovePeerEverywhereResponse
-	56,  // 131: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	58,  // 132: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	60,  // 133: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	62,  // 134: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	65,  // 135: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	67,  // 136: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	69,  // 137: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	117, // [117:138] is the sub-list for method output_type
-	96,  // [96:117] is the sub-list for method input_type
-	96,  // [96:96] is the sub-list for extension type_name
-	96,  // [96:96] is the sub-list for extension extendee
-	0,   // [0:96] is the sub-list for field type_name
+	76,  // 94: supercluster.v1.PeerList.peers:type_name -> supercluster.v1.ListedPeer
+	79,  // 95: supercluster.v1.RejoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	79,  // 96: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
+	83,  // 97: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
+	2,   // 98: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15,  // 99: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21,  // 100: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23,  // 101: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25,  // 102: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28,  // 103: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30,  // 104: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33,  // 105: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	46,  // 106: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	37,  // 107: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
+	39,  // 108: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
+	48,  // 109: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	50,  // 110: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	52,  // 111: supercluster.v1.FederationService.RemovePeerEverywhere:input_type -> supercluster.v1.RemovePeerEverywhereRequest
+	55,  // 112: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	57,  // 113: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	59,  // 114: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	61,  // 115: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	64,  // 116: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	66,  // 117: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	68,  // 118: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,   // 119: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17,  // 120: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22,  // 121: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24,  // 122: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27,  // 123: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29,  // 124: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32,  // 125: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	45,  // 126: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	47,  // 127: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	38,  // 128: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
+	40,  // 129: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
+	49,  // 130: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	51,  // 131: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	53,  // 132: supercluster.v1.FederationService.RemovePeerEverywhere:output_type -> supercluster.v1.RemovePeerEverywhereResponse
+	56,  // 133: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	58,  // 134: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	60,  // 135: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	62,  // 136: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	65,  // 137: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	67,  // 138: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	69,  // 139: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	119, // [119:140] is the sub-list for method output_type
+	98,  // [98:119] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -6168,7 +6384,7 @@ func file_supercluster_v1_federation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_federation_proto_rawDesc), len(file_supercluster_v1_federation_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   78,
+			NumMessages:   81,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

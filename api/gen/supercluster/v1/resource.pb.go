@@ -3325,7 +3325,12 @@ type RegionSetup struct {
 	ForgottenRevocations uint64 `protobuf:"varint,11,opt,name=forgotten_revocations,json=forgottenRevocations,proto3" json:"forgotten_revocations,omitempty"`
 	// The region's votes on who takes over the secrets of a lost region. The key is
 	// LOST_REGION_ID/TENANT_UID/NAMESPACE, and the value an encoded AdoptionStep.
-	SecretVotes   map[string][]byte `protobuf:"bytes,8,rep,name=secret_votes,json=secretVotes,proto3" json:"secret_votes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	SecretVotes map[string][]byte `protobuf:"bytes,8,rep,name=secret_votes,json=secretVotes,proto3" json:"secret_votes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// A signature by the region's feed key, followed by an encoded PeerList. Only a region with
+	// `federation.host-group` has it. Its peers return it when the region has lost its data.
+	SignedPeers []byte `protobuf:"bytes,12,opt,name=signed_peers,json=signedPeers,proto3" json:"signed_peers,omitempty"`
+	// Whether the region returns the `signed_peers` of its peers. Release 0.4.0 does not.
+	ReturnsPeers  bool `protobuf:"varint,13,opt,name=returns_peers,json=returnsPeers,proto3" json:"returns_peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3393,6 +3398,20 @@ func (x *RegionSetup) GetSecretVotes() map[string][]byte {
 		return x.SecretVotes
 	}
 	return nil
+}
+
+func (x *RegionSetup) GetSignedPeers() []byte {
+	if x != nil {
+		return x.SignedPeers
+	}
+	return nil
+}
+
+func (x *RegionSetup) GetReturnsPeers() bool {
+	if x != nil {
+		return x.ReturnsPeers
+	}
+	return false
 }
 
 // PeerSetup holds a region's settings for one of its peers.
@@ -4134,14 +4153,16 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x0fRegionMilestone\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\tR\x05event\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\xae\x03\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xf6\x03\n" +
 	"\vRegionSetup\x12C\n" +
 	"\atenants\x18\x01 \x03(\v2).supercluster.v1.RegionSetup.TenantsEntryR\atenants\x120\n" +
 	"\x05peers\x18\x02 \x03(\v2\x1a.supercluster.v1.PeerSetupR\x05peers\x12%\n" +
 	"\x0erevoked_tokens\x18\n" +
 	" \x01(\fR\rrevokedTokens\x123\n" +
 	"\x15forgotten_revocations\x18\v \x01(\x04R\x14forgottenRevocations\x12P\n" +
-	"\fsecret_votes\x18\b \x03(\v2-.supercluster.v1.RegionSetup.SecretVotesEntryR\vsecretVotes\x1a:\n" +
+	"\fsecret_votes\x18\b \x03(\v2-.supercluster.v1.RegionSetup.SecretVotesEntryR\vsecretVotes\x12!\n" +
+	"\fsigned_peers\x18\f \x01(\fR\vsignedPeers\x12#\n" +
+	"\rreturns_peers\x18\r \x01(\bR\freturnsPeers\x1a:\n" +
 	"\fTenantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
