@@ -90,7 +90,7 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	switch {
 	case c.Forwarded():
 		return nil, notHome(&p, home, placementsDiffer)
-	case p.fenced() && len(p.names()) > 0:
+	case f.lockedElsewhere(&p, home) && len(p.names()) > 0:
 		return nil, errFenced(home)
 	case p.write != nil && !p.staged && (!home.Known || c.stays(ctx)):
 		return nil, nil // the region refuses it, unless it is what stands in the way of the home's record
@@ -164,6 +164,9 @@ func (f *Forwards) homeOf(p *placed) (federation.Home, error) {
 		home = h
 	}
 	if len(names) == 0 {
+		if home = f.cfg.Homes.Home(tenant, namespace, ""); p.fenced() && isGroup(v, home) { // its locks are there
+			return home, nil
+		}
 		return here, nil
 	}
 	return home, nil
@@ -199,7 +202,7 @@ func (f *Forwards) Redirect(ctx context.Context, c Call, tried *Away, err error)
 		if !home.Known {
 			return nil, notHome(&p, home, "that region is no longer a peer; `supercluster federation status` shows how to adopt its records")
 		}
-		if p.fenced() {
+		if f.lockedElsewhere(&p, home) {
 			return nil, errFenced(home)
 		}
 		if c.stays(ctx) || p.txn != nil {

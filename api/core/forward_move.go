@@ -151,7 +151,7 @@ func (f *Forwards) FollowMove(ctx context.Context, c Call, err error, here func(
 			resp, err = f.repeatHere(ctx, &Away{home, p}, here)
 		case c.Forwarded():
 			return nil, errMoving(&p)
-		case p.fenced():
+		case f.lockedElsewhere(&p, home):
 			return nil, errFenced(home)
 		case !home.Known || c.stays(ctx):
 			return nil, notHome(&p, home, "send the request to that region, or allow forwarding and check that it is a peer")

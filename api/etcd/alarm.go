@@ -24,19 +24,19 @@ type statusCache struct {
 	status regioninfo.Status
 }
 
-func (api *API) recentStatus() regioninfo.Status {
-	c := &api.status
+func (s *store) recentStatus() regioninfo.Status {
+	c := &s.status
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.read) > statusAge {
-		c.status, c.read = api.cfg.Region.Status(), time.Now()
+		c.status, c.read = s.Status(), time.Now()
 	}
 	return c.status
 }
 
 // lowDisks returns the members whose disks keep the region from growing.
-func (api *API) lowDisks() (members []uint64) {
-	for _, a := range api.recentStatus().Alarms {
+func (s *store) lowDisks() (members []uint64) {
+	for _, a := range s.recentStatus().Alarms {
 		if a.Kind == record.AlarmNoSpace {
 			members = append(members, a.Replica)
 		}
@@ -46,13 +46,13 @@ func (api *API) lowDisks() (members []uint64) {
 
 // alarms returns the alarms that concern the caller: those of disks, or else that of its namespace, for
 // which it also returns the reason.
-func (api *API) alarms(ctx context.Context) (alarms []*etcdserverpb.AlarmMember, reason string) {
-	members := api.lowDisks()
+func (api *API) alarms(ctx context.Context, cluster *store) (alarms []*etcdserverpb.AlarmMember, reason string) {
+	members := cluster.lowDisks()
 	if len(members) == 0 {
 		reason = api.quotaAlarm(ctx)
 	}
 	if reason != "" {
-		self, _, _ := api.cfg.Region.Leadership()
+		self, _, _ := cluster.Leadership()
 		members = append(members, self)
 	}
 	for _, id := range members {
@@ -62,9 +62,13 @@ func (api *API) alarms(ctx context.Context) (alarms []*etcdserverpb.AlarmMember,
 }
 
 func (s maintenanceService) Alarm(ctx context.Context, req *etcdserverpb.AlarmRequest) (*etcdserverpb.AlarmResponse, error) {
-	resp := &etcdserverpb.AlarmResponse{Header: s.api.latest()}
+	cluster, err := s.api.storeOf(s.api.space(ctx))
+	if err != nil {
+		return nil, err
+	}
+	resp := &etcdserverpb.AlarmResponse{Header: cluster.latest()}
 	if req.GetAlarm() == etcdserverpb.AlarmType_NONE || req.GetAlarm() == etcdserverpb.AlarmType_NOSPACE {
-		resp.Alarms, _ = s.api.alarms(ctx)
+		resp.Alarms, _ = s.api.alarms(ctx, cluster)
 	}
 	if req.GetAction() == etcdserverpb.AlarmRequest_GET {
 		return resp, nil
@@ -80,7 +84,7 @@ func (s maintenanceService) Alarm(ctx context.Context, req *etcdserverpb.AlarmRe
 	})
 	switch {
 	case len(resp.GetAlarms()) == 0:
-	case slices.Contains(s.api.lowDisks(), req.GetMemberID()):
+	case slices.Contains(cluster.lowDisks(), req.GetMemberID()):
 		return nil, fault.New(fault.Conflict, "the disk of member %x is nearly full; its alarm ends by itself once there is enough space", req.GetMemberID())
 	default:
 		s.api.rejected.remove(core.CallFrom(ctx).Selected)

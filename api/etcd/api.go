@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/api/core"
@@ -41,14 +40,14 @@ type Config struct {
 // API is the etcd API of a node.
 type API struct {
 	cfg Config
-	// cluster caches the cluster ID.
-	cluster  atomic.Uint64
-	status   statusCache
+	own store
+	// group is the replica of the group that was used last.
+	group    atomic.Pointer[store]
 	rejected rejections
 }
 
 // New returns the API. It starts nothing.
-func New(cfg Config) (*API, error) { return &API{cfg: cfg}, nil }
+func New(cfg Config) (*API, error) { return &API{cfg: cfg, own: store{Region: cfg.Region}}, nil }
 
 // Services returns the services of the API, with one authorization row for each method.
 func (api *API) Services() []rpc.Service {
@@ -67,10 +66,4 @@ func (api *API) Services() []rpc.Service {
 func (api *API) space(ctx context.Context) keyspace.Space {
 	caller := core.CallFrom(ctx).Caller
 	return api.cfg.Keys.Space(caller, caller.Selected.Tenant, caller.Selected.Namespace)
-}
-
-// header returns the header of a response at a revision.
-func (api *API) header(revision uint64) *etcdserverpb.ResponseHeader {
-	self, _, term := api.cfg.Region.Leadership()
-	return &etcdserverpb.ResponseHeader{ClusterId: api.clusterID(), MemberId: self, Revision: int64(revision), RaftTerm: term}
 }

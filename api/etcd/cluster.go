@@ -2,8 +2,7 @@ package etcd
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
+	"encoding/hex"
 	"log/slog"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -11,11 +10,13 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
+	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/registry/access"
 )
 
-// clusterService shows the nodes of the region as etcd members. The ID of a member is its replica ID.
+// clusterService shows the nodes of the region, or the replicas of the group, as etcd members.
+// The ID of a member is its replica ID.
 type clusterService struct {
 	etcdserverpb.UnsafeClusterServer
 	api *API
@@ -31,52 +32,38 @@ func (api *API) clusterService() rpc.Service {
 	}}
 }
 
-// clusterID identifies the history of the region. As in etcd, a restore changes it, which tells clients that
-// the revision and the Raft term may have gone back.
-func (api *API) clusterID() uint64 {
-	if id := api.cluster.Load(); id != 0 {
-		return id
-	}
-	history := api.cfg.Region.HistoryID()
-	if history == "" {
-		return 0
-	}
-	sum := sha256.Sum256([]byte(history))
-	id := binary.BigEndian.Uint64(sum[:]) | 1
-	api.cluster.Store(id)
-	return id
-}
-
-// latest returns the header of a response at this node's revision.
-func (api *API) latest() *etcdserverpb.ResponseHeader {
-	return api.header(api.cfg.Region.Freshness().Positions.Data)
-}
-
-// Latest is the header of a response at this node's revision, for the services of other packages.
-func (api *API) Latest() *etcdserverpb.ResponseHeader { return api.latest() }
-
 // seesRegion reports whether the caller may see the state of the whole region.
 func seesRegion(ctx context.Context) bool {
 	return core.CallFrom(ctx).Principal.RegionWide(access.VerbGet, access.KindCluster)
 }
 
 func (s clusterService) MemberList(ctx context.Context, req *etcdserverpb.MemberListRequest) (*etcdserverpb.MemberListResponse, error) {
-	if req.GetLinearizable() {
-		if err := s.api.linearize(ctx); err != nil {
-			return nil, err
-		}
+	space := s.api.space(ctx)
+	cluster, err := s.api.storeOf(space)
+	if err == nil && req.GetLinearizable() {
+		err = cluster.linearize(ctx)
 	}
-	urls := map[uint64]string{}
-	for _, n := range s.api.cfg.Views.View().Nodes() {
-		urls[n.GetReplica()] = n.GetEtcdAddress()
+	if err != nil {
+		return nil, err
 	}
-	resp := &etcdserverpb.MemberListResponse{Header: s.api.header(0)}
-	for _, n := range s.api.cfg.Region.Nodes() {
+	v := s.api.cfg.Views.View()
+	self, _ := v.RegionAt(record.ScopeRegion)
+	// The replicas of the group are named NODE@REGION. Only the addresses of this region's nodes are known.
+	urls, urlsByName := map[uint64]string{}, map[string]string{}
+	for _, n := range v.Nodes() {
+		urls[n.GetReplica()], urlsByName[n.GetName()+"@"+hex.EncodeToString(self.ID[:])] = n.GetEtcdAddress(), n.GetEtcdAddress()
+	}
+	resp := &etcdserverpb.MemberListResponse{Header: cluster.header(0)}
+	for _, n := range cluster.Nodes() {
 		m := &etcdserverpb.Member{ID: n.Replica, Name: n.Name, IsLearner: n.Role != roster.Voter}
-		if url := urls[n.Replica]; url != "" {
+		url := urls[n.Replica]
+		if space.InGroup() {
+			url = urlsByName[n.Name]
+		}
+		if url != "" {
 			m.ClientURLs = []string{url}
 		}
-		if n.Raft != "" && seesRegion(ctx) {
+		if n.Raft != "" && !space.InGroup() && seesRegion(ctx) {
 			m.PeerURLs = []string{"raft://" + n.Raft}
 		}
 		resp.Members = append(resp.Members, m)

@@ -48,7 +48,7 @@ func (s *electionService) Campaign(ctx context.Context, req *v3electionpb.Campai
 	if err != nil {
 		return nil, err
 	}
-	return &v3electionpb.CampaignResponse{Header: s.api.header(revision), Leader: &v3electionpb.LeaderKey{
+	return &v3electionpb.CampaignResponse{Header: s.api.header(ctx, revision), Leader: &v3electionpb.LeaderKey{
 		Name: req.GetName(), Key: []byte(leader.Key.Name), Rev: int64(leader.CreateRevision), Lease: int64(leader.Lease),
 	}}, nil
 }
@@ -72,7 +72,7 @@ func (s *electionService) Proclaim(ctx context.Context, req *v3electionpb.Procla
 	if !result.Succeeded {
 		return nil, errNotElected
 	}
-	return &v3electionpb.ProclaimResponse{Header: s.api.header(result.Revision)}, nil
+	return &v3electionpb.ProclaimResponse{Header: s.api.header(ctx, result.Revision)}, nil
 }
 
 func (s *electionService) Resign(ctx context.Context, req *v3electionpb.ResignRequest) (*v3electionpb.ResignResponse, error) {
@@ -80,7 +80,7 @@ func (s *electionService) Resign(ctx context.Context, req *v3electionpb.ResignRe
 	if err != nil {
 		return nil, err
 	}
-	return &v3electionpb.ResignResponse{Header: s.api.header(result.Revision)}, nil
+	return &v3electionpb.ResignResponse{Header: s.api.header(ctx, result.Revision)}, nil
 }
 
 func (s *electionService) Leader(ctx context.Context, req *v3electionpb.LeaderRequest) (*v3electionpb.LeaderResponse, error) {
@@ -94,7 +94,7 @@ func (s *electionService) Leader(ctx context.Context, req *v3electionpb.LeaderRe
 	if len(l.Queue) == 0 {
 		return nil, errNoneElected
 	}
-	return &v3electionpb.LeaderResponse{Header: s.api.header(l.Revision), Kv: keyValue(&l.Queue[0])}, nil
+	return &v3electionpb.LeaderResponse{Header: s.api.header(ctx, l.Revision), Kv: keyValue(&l.Queue[0])}, nil
 }
 
 func (s *electionService) Observe(req *v3electionpb.LeaderRequest, stream v3electionpb.Election_ObserveServer) error {
@@ -104,7 +104,7 @@ func (s *electionService) Observe(req *v3electionpb.LeaderRequest, stream v3elec
 	return s.api.serve(stream, func(ctx context.Context, out *sender) error {
 		return s.api.asWatch(ctx, func() error {
 			return s.api.space(ctx).Observe(ctx, string(req.GetName()), func(leader *record.Record, revision uint64) error {
-				return out.send(&v3electionpb.LeaderResponse{Header: s.api.header(revision), Kv: keyValue(leader)})
+				return out.send(&v3electionpb.LeaderResponse{Header: s.api.header(ctx, revision), Kv: keyValue(leader)})
 			})
 		})
 	})

@@ -58,7 +58,7 @@ func (s *kvService) Range(ctx context.Context, req *etcdserverpb.RangeRequest) (
 	if err != nil {
 		return nil, err
 	}
-	return rangeResponse(s.api.header(result.Revision), req, &result), nil
+	return rangeResponse(s.api.header(ctx, result.Revision), req, &result), nil
 }
 
 func (s *kvService) RangeStream(req *etcdserverpb.RangeRequest, stream etcdserverpb.KV_RangeStreamServer) error {
@@ -101,7 +101,7 @@ func (s *kvService) sendRange(ctx context.Context, req *etcdserverpb.RangeReques
 	if err != nil {
 		return err
 	}
-	header := s.api.header(page.Revision)
+	header := s.api.header(ctx, page.Revision)
 	if read.CountOnly {
 		return out.send(&etcdserverpb.RangeStreamResponse{RangeResponse: rangeResponse(header, req, &page)})
 	}
@@ -165,7 +165,7 @@ func (s *kvService) Put(ctx context.Context, req *etcdserverpb.PutRequest) (*etc
 	if err != nil {
 		return nil, err
 	}
-	return putResponse(s.api.header(result.Revision), result), nil
+	return putResponse(s.api.header(ctx, result.Revision), result), nil
 }
 
 func (s *kvService) DeleteRange(ctx context.Context, req *etcdserverpb.DeleteRangeRequest) (*etcdserverpb.DeleteRangeResponse, error) {
@@ -176,7 +176,7 @@ func (s *kvService) DeleteRange(ctx context.Context, req *etcdserverpb.DeleteRan
 	if err != nil {
 		return nil, err
 	}
-	return deleteResponse(s.api.header(result.Revision), result), nil
+	return deleteResponse(s.api.header(ctx, result.Revision), result), nil
 }
 
 func (s *kvService) Txn(ctx context.Context, req *etcdserverpb.TxnRequest) (*etcdserverpb.TxnResponse, error) {
@@ -187,7 +187,7 @@ func (s *kvService) Txn(ctx context.Context, req *etcdserverpb.TxnRequest) (*etc
 	if err != nil {
 		return nil, err
 	}
-	return txnResponse(s.api.header(result.Revision), req, &result), nil
+	return txnResponse(s.api.header(ctx, result.Revision), req, &result), nil
 }
 
 // Compact needs no handling of `physical`: no request can read the compacted revisions once it returns.
@@ -203,5 +203,5 @@ func (s *kvService) Compact(ctx context.Context, req *etcdserverpb.CompactionReq
 	if err != nil {
 		return nil, err
 	}
-	return &etcdserverpb.CompactionResponse{Header: s.api.header(result.Revision)}, nil
+	return &etcdserverpb.CompactionResponse{Header: s.api.header(ctx, result.Revision)}, nil
 }

@@ -29,7 +29,7 @@ func requiresLeader(ctx context.Context) bool {
 // accept returns the error that ends a call before it starts: a missing leader if the client requires
 // one, and otherwise invalid, the result of checking the request.
 func (api *API) accept(ctx context.Context, invalid error) error {
-	if api.cfg.Keys.Leaderless() > 0 && requiresLeader(ctx) {
+	if keys, err := api.space(ctx).Store(); err == nil && keys.Leaderless() > 0 && requiresLeader(ctx) {
 		return errNoLeader
 	}
 	return invalid
@@ -37,9 +37,13 @@ func (api *API) accept(ctx context.Context, invalid error) error {
 
 // endWithoutLeader calls end if the node loses its leader for too long before ctx ends.
 func (api *API) endWithoutLeader(ctx context.Context, end context.CancelCauseFunc) {
+	keys, err := api.space(ctx).Store()
+	if err != nil { // the handler reports it
+		return
+	}
 	ticker := time.NewTicker(leaderCheck)
 	defer ticker.Stop()
-	for api.cfg.Keys.Leaderless() < election.Of(api.cfg.Keys).Extend(leaderlessLimit, 3) {
+	for keys.Leaderless() < election.Of(keys).Extend(leaderlessLimit, 3) {
 		if !lifecycle.Await(ctx, ticker.C) {
 			return
 		}

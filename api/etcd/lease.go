@@ -66,7 +66,7 @@ func (s *leaseService) LeaseGrant(ctx context.Context, req *etcdserverpb.LeaseGr
 	if err != nil {
 		return nil, err
 	}
-	return &etcdserverpb.LeaseGrantResponse{Header: s.api.header(result.Revision), ID: int64(id), TTL: ttl}, nil
+	return &etcdserverpb.LeaseGrantResponse{Header: s.api.header(ctx, result.Revision), ID: int64(id), TTL: ttl}, nil
 }
 
 func (s *leaseService) LeaseRevoke(ctx context.Context, req *etcdserverpb.LeaseRevokeRequest) (*etcdserverpb.LeaseRevokeResponse, error) {
@@ -77,7 +77,7 @@ func (s *leaseService) LeaseRevoke(ctx context.Context, req *etcdserverpb.LeaseR
 	if err != nil {
 		return nil, err
 	}
-	return &etcdserverpb.LeaseRevokeResponse{Header: s.api.header(result.Revision)}, nil
+	return &etcdserverpb.LeaseRevokeResponse{Header: s.api.header(ctx, result.Revision)}, nil
 }
 
 // grantedSeconds converts the TTL of a lease. One that the native API has granted can be shorter than a
@@ -94,7 +94,7 @@ func (s *leaseService) LeaseTimeToLive(ctx context.Context, req *etcdserverpb.Le
 		return nil, err
 	}
 	l, revision, err := s.api.space(ctx).Lease(ctx, uint64(req.GetID()), req.GetKeys())
-	resp := &etcdserverpb.LeaseTimeToLiveResponse{Header: s.api.header(revision), ID: req.GetID(), TTL: -1}
+	resp := &etcdserverpb.LeaseTimeToLiveResponse{Header: s.api.header(ctx, revision), ID: req.GetID(), TTL: -1}
 	if errors.Is(err, keyspace.ErrNoLease) {
 		return resp, nil
 	}
@@ -116,7 +116,7 @@ func (s *leaseService) LeaseLeases(ctx context.Context, _ *etcdserverpb.LeaseLea
 	if err != nil {
 		return nil, err
 	}
-	resp := &etcdserverpb.LeaseLeasesResponse{Header: s.api.header(revision), Leases: make([]*etcdserverpb.LeaseStatus, len(leases))}
+	resp := &etcdserverpb.LeaseLeasesResponse{Header: s.api.header(ctx, revision), Leases: make([]*etcdserverpb.LeaseStatus, len(leases))}
 	for i := range leases {
 		resp.Leases[i] = &etcdserverpb.LeaseStatus{ID: int64(leases[i].ID)}
 	}
@@ -149,6 +149,7 @@ type renewal struct {
 // leader. It answers those that have started before it returns the error that ends the stream.
 func (s *leaseService) keepAlive(ctx context.Context, in *keepAlives, out *sender) (end error) {
 	var started []renewal
+	space := s.api.space(ctx)
 	for unanswered := 0; end == nil || len(started) > 0; {
 		var arrived <-chan uint64
 		if end == nil && unanswered < maxUnanswered {
@@ -163,11 +164,11 @@ func (s *leaseService) keepAlive(ctx context.Context, in *keepAlives, out *sende
 			var r renewal
 			if !open {
 				end = in.err
-			} else if r, end = s.renew(ctx, in.after(first)); end == nil {
+			} else if r, end = s.renew(ctx, space, in.after(first)); end == nil {
 				started, unanswered = append(started, r), unanswered+len(r.ids)
 			}
 		case <-done:
-			if err := started[0].answer(out); err != nil {
+			if err := started[0].answer(ctx, space, out); err != nil {
 				return err
 			}
 			unanswered -= len(started[0].ids)
@@ -179,15 +180,21 @@ func (s *leaseService) keepAlive(ctx context.Context, in *keepAlives, out *sende
 	return end
 }
 
-func (s *leaseService) renew(ctx context.Context, ids []uint64) (r renewal, err error) {
+func (s *leaseService) renew(ctx context.Context, space keyspace.Space, ids []uint64) (r renewal, err error) {
 	// A lease that is renewed existed at this revision. It might not exist at a later one.
-	r = renewal{ids: ids, header: s.api.header(s.api.cfg.Keys.Revision())}
-	r.Renewal, err = s.api.space(ctx).Renew(ctx, ids)
+	r = renewal{ids: ids, header: s.api.latestIn(space)}
+	if err := space.Moved(); err != nil {
+		return r, err
+	}
+	r.Renewal, err = space.Renew(ctx, ids)
 	return r, err
 }
 
-func (r *renewal) answer(out *sender) error {
+func (r *renewal) answer(ctx context.Context, space keyspace.Space, out *sender) error {
 	lives, err := r.Wait()
+	if err == nil {
+		err = space.ConfirmEnded(ctx, lives)
+	}
 	for i := 0; i < len(lives) && err == nil; i++ {
 		err = out.send(&etcdserverpb.LeaseKeepAliveResponse{Header: r.header, ID: int64(r.ids[i]), TTL: grantedSeconds(lives[i].TTL)})
 	}

@@ -55,7 +55,7 @@ func (s *lockService) Lock(ctx context.Context, req *v3lockpb.LockRequest) (*v3l
 	if err != nil {
 		return nil, err
 	}
-	return &v3lockpb.LockResponse{Header: s.api.header(revision), Key: []byte(holder.Key.Name)}, nil
+	return &v3lockpb.LockResponse{Header: s.api.header(ctx, revision), Key: []byte(holder.Key.Name)}, nil
 }
 
 func (s *lockService) Unlock(ctx context.Context, req *v3lockpb.UnlockRequest) (*v3lockpb.UnlockResponse, error) {
@@ -63,7 +63,7 @@ func (s *lockService) Unlock(ctx context.Context, req *v3lockpb.UnlockRequest) (
 	if err != nil {
 		return nil, err
 	}
-	return &v3lockpb.UnlockResponse{Header: s.api.header(result.Revision)}, nil
+	return &v3lockpb.UnlockResponse{Header: s.api.header(ctx, result.Revision)}, nil
 }
 
 // onKey runs a transaction on the key of a contender.

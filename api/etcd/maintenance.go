@@ -58,21 +58,25 @@ func (api *API) maintenanceService() rpc.Service {
 }
 
 func (s maintenanceService) Status(ctx context.Context, _ *etcdserverpb.StatusRequest) (*etcdserverpb.StatusResponse, error) {
+	cluster, err := s.api.storeOf(s.api.space(ctx))
+	if err != nil {
+		return nil, err
+	}
 	size, quota, err := s.api.size(ctx)
 	if err != nil {
 		return nil, err
 	}
-	self, leader, term := s.api.cfg.Region.Leadership()
-	applied := s.api.recentStatus().Applied
+	self, leader, term := cluster.Leadership()
+	applied := cluster.recentStatus().Applied
 	resp := &etcdserverpb.StatusResponse{
-		Header: s.api.latest(), Version: Version, StorageVersion: Version, Leader: leader, IsLearner: s.api.isLearner(self),
+		Header: cluster.latest(), Version: Version, StorageVersion: Version, Leader: leader, IsLearner: cluster.isLearner(self),
 		RaftTerm: term, RaftIndex: applied, RaftAppliedIndex: applied,
 		DbSize: int64(size), DbSizeInUse: int64(size), DbSizeQuota: int64(quota), DowngradeInfo: &etcdserverpb.DowngradeInfo{},
 	}
 	if leader == 0 {
 		resp.Errors = append(resp.Errors, rpctypes.ErrNoLeader.Error())
 	}
-	alarms, reason := s.api.alarms(ctx)
+	alarms, reason := s.api.alarms(ctx, cluster)
 	for _, alarm := range alarms {
 		resp.Errors = append(resp.Errors, alarm.String())
 	}
@@ -83,13 +87,13 @@ func (s maintenanceService) Status(ctx context.Context, _ *etcdserverpb.StatusRe
 }
 
 // isLearner reports whether a member has no vote.
-func (api *API) isLearner(id uint64) bool {
-	n, ok := api.member(id)
+func (s *store) isLearner(id uint64) bool {
+	n, ok := s.member(id)
 	return ok && n.Role != roster.Voter
 }
 
-func (api *API) member(id uint64) (regioninfo.NodeStatus, bool) {
-	nodes := api.cfg.Region.Nodes()
+func (s *store) member(id uint64) (regioninfo.NodeStatus, bool) {
+	nodes := s.Nodes()
 	if i := slices.IndexFunc(nodes, func(n regioninfo.NodeStatus) bool { return n.Replica == id }); i >= 0 {
 		return nodes[i], true
 	}
@@ -114,7 +118,7 @@ func (s maintenanceService) HashKV(ctx context.Context, req *etcdserverpb.HashKV
 		return nil, err
 	}
 	defer export.Close()
-	resp := &etcdserverpb.HashKVResponse{Header: s.api.header(export.Revision()), HashRevision: req.GetRevision(), CompactRevision: -1}
+	resp := &etcdserverpb.HashKVResponse{Header: s.api.header(ctx, export.Revision()), HashRevision: req.GetRevision(), CompactRevision: -1}
 	if resp.GetHashRevision() <= 0 {
 		resp.HashRevision = int64(export.Revision())
 	}
@@ -154,6 +158,9 @@ func (s maintenanceService) MoveLeader(ctx context.Context, req *etcdserverpb.Mo
 	if err := administersRegion(ctx); err != nil {
 		return nil, err
 	}
+	if s.api.space(ctx).InGroup() {
+		return nil, fault.New(fault.Unsupported, "the namespace survives the loss of its region: choose its leader with `supercluster namespace move`")
+	}
 	switch self, leader, _ := s.api.cfg.Region.Leadership(); {
 	case self != leader:
 		return nil, Reject(fault.Conflict, rpctypes.ErrGRPCNotLeader)
@@ -161,7 +168,7 @@ func (s maintenanceService) MoveLeader(ctx context.Context, req *etcdserverpb.Mo
 		return &etcdserverpb.MoveLeaderResponse{}, nil
 	}
 	badTarget := Reject(fault.Conflict, rpctypes.ErrGRPCBadLeaderTransferee)
-	target, ok := s.api.member(req.GetTargetID())
+	target, ok := s.api.own.member(req.GetTargetID())
 	if !ok {
 		return nil, badTarget
 	}

@@ -39,19 +39,19 @@ func (api *API) Probes(serving func() bool) *Probes {
 		}}},
 		"readyz": {
 			{"serializable_read", "the node is not ready", func(context.Context) bool { return serving() }},
-			{"linearizable_read", "the leader cannot be reached", func(ctx context.Context) bool { return api.linearize(ctx) == nil }},
+			{"linearizable_read", "the leader cannot be reached", func(ctx context.Context) bool { return api.own.linearize(ctx) == nil }},
 			{"non_learner", "not supported for learner", func(context.Context) bool {
 				self, _, _ := api.cfg.Region.Leadership()
-				return !api.isLearner(self)
+				return !api.own.isLearner(self)
 			}},
 		},
 	}}
 }
 
-func (api *API) linearize(ctx context.Context) error {
+func (s *store) linearize(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	_, err := api.cfg.Region.Linearize(ctx)
+	_, err := s.Linearize(ctx)
 	return err
 }
 
@@ -89,13 +89,13 @@ func (p *Probes) health(w http.ResponseWriter, r *http.Request) {
 	query, code := r.URL.Query(), http.StatusServiceUnavailable
 	_, leader, _ := p.api.cfg.Region.Leadership()
 	switch local := query.Get("serializable") == "true"; {
-	case !slices.Contains(query["exclude"], "NOSPACE") && len(p.api.lowDisks()) > 0:
+	case !slices.Contains(query["exclude"], "NOSPACE") && len(p.api.own.lowDisks()) > 0:
 		result.Reason = "ALARM NOSPACE"
 	case !local && leader == 0:
 		result.Reason = "RAFT NO LEADER"
 	case !p.serving():
 		result.Reason = "RANGE ERROR:the node is not ready"
-	case !local && p.api.linearize(r.Context()) != nil:
+	case !local && p.api.own.linearize(r.Context()) != nil:
 		result.Reason = "RANGE ERROR:etcdserver: request timed out"
 	default:
 		result.Health, code = "true", http.StatusOK

@@ -66,13 +66,17 @@ func (r *rejections) remove(namespace registry.NamespaceKey) {
 	delete(r.last, namespace)
 }
 
-// tenantCounters returns the quota and the usage of a namespace's tenant, as this node has them.
+// tenantCounters returns the quota and the usage of a namespace's tenant, as this node has them in the namespace's store.
 func (api *API) tenantCounters(in registry.NamespaceKey) (record.Counters, error) {
-	tenant, _, exists := api.cfg.Views.View().NamespaceIDs(in.Tenant, in.Namespace)
+	keys, err := api.cfg.Keys.Space(nil, in.Tenant, in.Namespace).Store()
+	if err != nil {
+		return record.Counters{}, err
+	}
+	tenant, _, exists := keys.Core().Reads.Current().NamespaceIDs(in.Tenant, in.Namespace)
 	if !exists {
 		return record.Counters{}, nil
 	}
-	rows, release, err := api.cfg.Region.Pin()
+	rows, release, err := keys.Region().Pin()
 	if err != nil {
 		return record.Counters{}, err
 	}

@@ -71,7 +71,7 @@ func (s maintenanceService) Snapshot(_ *etcdserverpb.SnapshotRequest, stream grp
 		if err != nil {
 			return err
 		}
-		header := s.api.header(export.Revision())
+		header := s.api.header(ctx, export.Revision())
 		return withSnapshotFile(ctx, export, func(contents *io.SectionReader) error { return sendSnapshot(ctx, out, header, contents) })
 	})
 }

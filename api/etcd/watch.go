@@ -51,7 +51,8 @@ func (s *watchService) Watch(stream etcdserverpb.Watch_WatchServer) error {
 }
 
 func (s *watchService) watch(ctx context.Context, stream etcdserverpb.Watch_WatchServer, out *sender) error {
-	watchers, err := s.api.space(ctx).Stream(ctx)
+	space := s.api.space(ctx)
+	watchers, err := space.Stream(ctx)
 	if f, ok := fault.As(err); ok && f.Kind == fault.Busy {
 		retry.Sleep(ctx, f.RetryAfter) // older clients open the stream again without a pause
 	}
@@ -59,6 +60,10 @@ func (s *watchService) watch(ctx context.Context, stream etcdserverpb.Watch_Watc
 		return err
 	}
 	defer watchers.Close()
+	cluster, err := s.api.storeOf(space)
+	if err != nil {
+		return err
+	}
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	go func() {
@@ -71,7 +76,7 @@ func (s *watchService) watch(ctx context.Context, stream etcdserverpb.Watch_Watc
 	for {
 		messages, err := watchers.Next(ctx)
 		for i := 0; i < len(messages) && err == nil; i++ {
-			err = s.api.sendWatchMessage(out, &messages[i])
+			err = cluster.sendWatchMessage(out, &messages[i])
 		}
 		if err != nil {
 			return err

@@ -17,12 +17,12 @@ const (
 	eventOverhead = 128
 )
 
-func (api *API) sendWatchMessage(out *sender, m *keyspace.Message) error {
+func (s *store) sendWatchMessage(out *sender, m *keyspace.Message) error {
 	if m.Type == keyspace.Events {
-		return api.sendEvents(out, m)
+		return s.sendEvents(out, m)
 	}
 	resp := &etcdserverpb.WatchResponse{
-		Header: api.header(m.Revision), WatchId: m.ID,
+		Header: s.header(m.Revision), WatchId: m.ID,
 		Created: m.Type == keyspace.Created || m.Type == keyspace.Rejected, Canceled: m.Type == keyspace.Canceled || m.Type == keyspace.Rejected,
 	}
 	if f, ok := fault.As(m.Err); ok && f.Kind == fault.Compacted {
@@ -33,7 +33,7 @@ func (api *API) sendWatchMessage(out *sender, m *keyspace.Message) error {
 	return out.send(resp)
 }
 
-func (api *API) sendEvents(out *sender, m *keyspace.Message) error {
+func (s *store) sendEvents(out *sender, m *keyspace.Message) error {
 	events := make([]*mvccpb.Event, len(m.Events))
 	for i, e := range m.Events {
 		events[i] = eventOf(e, m.Previous)
@@ -42,7 +42,7 @@ func (api *API) sendEvents(out *sender, m *keyspace.Message) error {
 		n := fitting(events, m.Fragment)
 		revision := events[n-1].GetKv().GetModRevision()
 		err := out.send(&etcdserverpb.WatchResponse{
-			Header: api.header(uint64(revision)), WatchId: m.ID, Events: events[:n],
+			Header: s.header(uint64(revision)), WatchId: m.ID, Events: events[:n],
 			Fragment: n < len(events) && events[n].GetKv().GetModRevision() == revision,
 		})
 		if err != nil {

@@ -132,7 +132,7 @@ func (s service) change(ctx context.Context, build func(*draft) error) (*etcdser
 		now, err := s.Authenticator.Authenticate(ctx)
 		return now.Principal, err
 	}, build)
-	return s.cfg.Header(), err
+	return s.header(ctx), err
 }
 
 // authenticator returns the caller of a call.

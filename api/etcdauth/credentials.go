@@ -32,8 +32,10 @@ type Config struct {
 	// Native authenticates a caller of the native API.
 	Native func(context.Context) (access.Principal, error)
 	// Header returns the header of a response at the current revision.
-	Header   func() *etcdserverpb.ResponseHeader
-	Failures *authn.Failures
+	Header func() *etcdserverpb.ResponseHeader
+	// HeaderFor, if set, replaces Header. It describes the store of a call's namespace.
+	HeaderFor func(context.Context) *etcdserverpb.ResponseHeader
+	Failures  *authn.Failures
 	// ElectionTimeout extends the wait for a user that another node has created. Zero means the default.
 	ElectionTimeout time.Duration
 }

@@ -27,7 +27,7 @@ func (s service) Authenticate(ctx context.Context, req *etcdserverpb.Authenticat
 		return nil, err
 	}
 	call.Principal, call.Selected = caller.Principal, caller.Namespace // for the audit log
-	return &etcdserverpb.AuthenticateResponse{Header: s.cfg.Header(), Token: token}, nil
+	return &etcdserverpb.AuthenticateResponse{Header: s.header(ctx), Token: token}, nil
 }
 
 // login exchanges a user name and a password for a token.

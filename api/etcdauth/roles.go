@@ -45,7 +45,7 @@ func (s service) RoleGet(ctx context.Context, req *etcdserverpb.AuthRoleGetReque
 	if req.GetRole() == root {
 		stored.Permissions = []permission{{Type: authpb.Permission_READWRITE, End: []byte{0}}}
 	}
-	resp := &etcdserverpb.AuthRoleGetResponse{Header: s.cfg.Header()}
+	resp := &etcdserverpb.AuthRoleGetResponse{Header: s.header(ctx)}
 	for _, p := range stored.Permissions {
 		resp.Perm = append(resp.Perm, &authpb.Permission{PermType: p.Type, Key: p.Key, RangeEnd: p.End})
 	}
@@ -54,7 +54,7 @@ func (s service) RoleGet(ctx context.Context, req *etcdserverpb.AuthRoleGetReque
 
 func (s service) RoleList(ctx context.Context, _ *etcdserverpb.AuthRoleListRequest) (*etcdserverpb.AuthRoleListResponse, error) {
 	names, err := s.list(ctx, rolePrefix)
-	return &etcdserverpb.AuthRoleListResponse{Header: s.cfg.Header(), Roles: names}, err
+	return &etcdserverpb.AuthRoleListResponse{Header: s.header(ctx), Roles: names}, err
 }
 
 func (s service) RoleDelete(ctx context.Context, req *etcdserverpb.AuthRoleDeleteRequest) (*etcdserverpb.AuthRoleDeleteResponse, error) {

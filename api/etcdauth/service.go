@@ -47,7 +47,7 @@ func (a *Authenticator) Service() rpc.Service {
 
 func (s service) AuthStatus(ctx context.Context, _ *etcdserverpb.AuthStatusRequest) (*etcdserverpb.AuthStatusResponse, error) {
 	r, err := s.read(ctx)
-	return &etcdserverpb.AuthStatusResponse{Header: s.cfg.Header(), Enabled: r.enabled(), AuthRevision: r.changes + 1}, err
+	return &etcdserverpb.AuthStatusResponse{Header: s.header(ctx), Enabled: r.enabled(), AuthRevision: r.changes + 1}, err
 }
 
 func (s service) AuthEnable(ctx context.Context, _ *etcdserverpb.AuthEnableRequest) (*etcdserverpb.AuthEnableResponse, error) {
@@ -79,4 +79,11 @@ func (s service) AuthDisable(ctx context.Context, _ *etcdserverpb.AuthDisableReq
 		return nil
 	})
 	return &etcdserverpb.AuthDisableResponse{Header: header}, err
+}
+
+func (s service) header(ctx context.Context) *etcdserverpb.ResponseHeader {
+	if s.cfg.HeaderFor != nil {
+		return s.cfg.HeaderFor(ctx)
+	}
+	return s.cfg.Header()
 }

@@ -62,7 +62,7 @@ func (s service) UserGet(ctx context.Context, req *etcdserverpb.AuthUserGetReque
 	if err != nil {
 		return nil, err
 	}
-	return &etcdserverpb.AuthUserGetResponse{Header: s.cfg.Header(), Roles: u.Roles}, nil
+	return &etcdserverpb.AuthUserGetResponse{Header: s.header(ctx), Roles: u.Roles}, nil
 }
 
 // list returns the names of the users or of the roles.
@@ -79,7 +79,7 @@ func (s service) list(ctx context.Context, prefix string) ([]string, error) {
 
 func (s service) UserList(ctx context.Context, _ *etcdserverpb.AuthUserListRequest) (*etcdserverpb.AuthUserListResponse, error) {
 	names, err := s.list(ctx, userPrefix)
-	return &etcdserverpb.AuthUserListResponse{Header: s.cfg.Header(), Users: names}, err
+	return &etcdserverpb.AuthUserListResponse{Header: s.header(ctx), Users: names}, err
 }
 
 func (s service) UserDelete(ctx context.Context, req *etcdserverpb.AuthUserDeleteRequest) (*etcdserverpb.AuthUserDeleteResponse, error) {

@@ -7180,6 +7180,14 @@ components:
                          Limit: at most 2^52.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
+                tenant:
+                    type: string
+                    description: The tenant of `namespace`.
+                namespace:
+                    type: string
+                    description: |-
+                        If this namespace survives the loss of its region, the revision of its group is raised instead.
+                         Default: none, which raises that of the region.
         AdvanceRevisionResponse:
             type: object
             properties:

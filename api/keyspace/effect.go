@@ -21,7 +21,7 @@ func (s Space) addEffect(verb access.Verb, kind access.Thing, span Span, revisio
 
 // recordTxn records the writes of the branches that ran. If there are none, it records the comparisons.
 func (s Space) recordTxn(t *Txn, result *Result) {
-	if !s.keys.cfg.Core.Audited() {
+	if !s.host.cfg.Core.Audited() {
 		return
 	}
 	before, note := len(s.caller.Effects), ""
@@ -53,7 +53,7 @@ func (s Space) recordBranch(t *Txn, result *Result, revision uint64, note string
 
 // recordOp records an applied operation other than a transaction.
 func (s Space) recordOp(op *record.Op, result *record.Result) {
-	if op.Txn != nil || !s.keys.cfg.Core.Audited() {
+	if op.Txn != nil || !s.host.cfg.Core.Audited() {
 		return
 	}
 	switch {

@@ -31,6 +31,8 @@ type Config struct {
 	Region Region
 	// Stopping is closed when the node begins to stop. Watches and waits for locks end then.
 	Stopping <-chan struct{}
+	// Group is nil if the node can have no replica of a group.
+	Group Group
 }
 
 // Keys is the keys, leases and locks of all namespaces.
@@ -38,11 +40,12 @@ type Keys struct {
 	cfg    Config
 	hub    hub
 	counts counts
+	sights sights
 }
 
 // New returns the keys of a region. It starts nothing.
 func New(cfg Config) *Keys {
-	return &Keys{cfg: cfg, hub: hub{region: cfg.Region}, counts: counts{seed: maphash.MakeSeed()}}
+	return &Keys{cfg: cfg, hub: hub{region: cfg.Region, core: cfg.Core}, counts: counts{seed: maphash.MakeSeed()}}
 }
 
 // Revision returns the revision that this node has reached.
@@ -76,17 +79,25 @@ var (
 	ErrTooMany = errors.New("too many keys")
 )
 
-// Space is the keys of one namespace, as one caller sees them.
+// Space is the keys of one namespace, as one caller sees them. It keeps its store, so it must not outlive the call.
 type Space struct {
-	keys   *Keys
-	caller *core.Caller
-	name   registry.NamespaceKey
+	// keys has the store of the namespace. host belongs to the node that serves the call, and audits and counts it.
+	keys, host *Keys
+	// unrouted is why this node cannot use the store now.
+	unrouted error
+	caller   *core.Caller
+	name     registry.NamespaceKey
 }
 
 // Space returns the keys of a namespace. An empty tenant or namespace means `default`.
 func (k *Keys) Space(caller *core.Caller, tenant, namespace string) Space {
-	return Space{keys: k, caller: caller, name: registry.NamespaceOf(tenant, namespace)}
+	s := Space{caller: caller, name: registry.NamespaceOf(tenant, namespace)}
+	k.route(&s)
+	return s
 }
+
+// Name returns the namespace.
+func (s Space) Name() registry.NamespaceKey { return s.name }
 
 // place is the numeric IDs of a namespace.
 type place struct{ tenant, namespace uint32 }
@@ -99,6 +110,9 @@ func (p place) lease(id uint64) record.LeaseKey {
 
 // resolve finds the namespace. Callers authorize first, so that the error reveals nothing.
 func (s Space) resolve(ctx context.Context) (place, error) {
+	if s.unrouted != nil {
+		return place{}, s.unrouted
+	}
 	if s.keys.cfg.Region == nil {
 		return place{}, fault.New(fault.Unsupported, "this node does not serve keys and leases")
 	}
@@ -161,9 +175,9 @@ func (s Space) allowRead(span Span) error {
 // snapshot is the state of this node at one revision. It must be released.
 type snapshot struct {
 	place
-	rows     state.Reader
-	revision uint64
-	release  func()
+	rows             state.Reader
+	revision, system uint64
+	release          func()
 }
 
 // pin returns the current state. Unless local is set, it includes every acknowledged write. The
@@ -174,7 +188,15 @@ func (k *Keys) pin(ctx context.Context, at place, local bool) (*snapshot, error)
 			return nil, err
 		}
 	}
-	return pin(k.cfg.Region, at)
+	snap, err := pin(k.cfg.Region, at)
+	if err != nil {
+		return nil, err
+	}
+	if err := k.checkHold(at, snap.system, snap.rows); err != nil {
+		snap.release()
+		return nil, err
+	}
+	return snap, nil
 }
 
 func pin(region Region, at place) (*snapshot, error) {
@@ -187,7 +209,7 @@ func pin(region Region, at place) (*snapshot, error) {
 		release()
 		return nil, err
 	}
-	return &snapshot{place: at, rows: rows, revision: positions.Data, release: release}, nil
+	return &snapshot{place: at, rows: rows, revision: positions.Data, system: positions.System, release: release}, nil
 }
 
 // open resolves the namespace and pins its state.

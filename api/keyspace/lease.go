@@ -135,10 +135,14 @@ func (s Space) KeepAlive(ctx context.Context, ids []uint64) ([]lease.Life, error
 	if err != nil {
 		return nil, err
 	}
-	return r.Wait()
+	lives, err := r.Wait()
+	if err != nil {
+		return nil, err
+	}
+	return lives, s.ConfirmEnded(ctx, lives)
 }
 
-// Renew starts a KeepAlive, and does not wait for it.
+// Renew starts a KeepAlive, and does not wait for it. Pass its result to ConfirmEnded.
 func (s Space) Renew(ctx context.Context, ids []uint64) (*lease.Renewal, error) {
 	at, err := s.leasePlace(ctx, access.VerbHeartbeat)
 	if err != nil {

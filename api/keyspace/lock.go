@@ -201,7 +201,7 @@ func (s Space) Await(ctx context.Context, l Lock, lease uint64) (Lock, error) {
 		for _, r := range l.Queue[max(position-int(min(l.Queue[position].Permits(), uint64(position))), 0) : position+1] {
 			spans = append(spans, One(r.Key.Name))
 		}
-		if err := s.keys.awaitChange(ctx, at, spans, l.Revision); err != nil {
+		if err := s.awaitChange(ctx, at, spans, l.Revision); err != nil {
 			return l, err
 		}
 		next, err := s.keys.lock(ctx, at, l.Name, false)
@@ -216,7 +216,7 @@ func (s Space) Await(ctx context.Context, l Lock, lease uint64) (Lock, error) {
 func (s Space) Changed(ctx context.Context, l Lock) (Lock, error) {
 	at, err := s.lockPlace(ctx, l.Name)
 	if err == nil {
-		err = s.keys.awaitChange(ctx, at, []Span{Prefix(l.Name + "/")}, l.Revision)
+		err = s.awaitChange(ctx, at, []Span{Prefix(l.Name + "/")}, l.Revision)
 	}
 	if err != nil {
 		return l, err
@@ -225,8 +225,8 @@ func (s Space) Changed(ctx context.Context, l Lock) (Lock, error) {
 }
 
 // awaitChange waits until a key of some spans has changed after a revision, or that is no longer known.
-func (k *Keys) awaitChange(ctx context.Context, at place, spans []Span, revision uint64) error {
-	stream := k.hub.open(at, k.cfg.Stopping)
+func (s Space) awaitChange(ctx context.Context, at place, spans []Span, revision uint64) error {
+	stream := s.openStream(at)
 	defer stream.Close()
 	for i, span := range spans {
 		if err := stream.add(Watch{ID: int64(i), Span: span, Start: revision + 1}); err != nil {

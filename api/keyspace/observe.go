@@ -29,7 +29,7 @@ func (s Space) Observe(ctx context.Context, name string, fn func(holder *record.
 	for err == nil {
 		var l Lock
 		if l, err = s.keys.lock(ctx, at, name, false); err == nil {
-			err = s.keys.followLock(ctx, at, &l, report)
+			err = s.followLock(ctx, at, &l, report)
 		}
 	}
 	return err
@@ -37,8 +37,8 @@ func (s Space) Observe(ctx context.Context, name string, fn func(holder *record.
 
 // followLock calls fn with a lock, and again after each revision that changes it. It returns nil if the
 // next revision has been compacted.
-func (k *Keys) followLock(ctx context.Context, at place, l *Lock, fn func(*Lock) error) error {
-	stream := k.hub.open(at, k.cfg.Stopping)
+func (s Space) followLock(ctx context.Context, at place, l *Lock, fn func(*Lock) error) error {
+	stream := s.openStream(at)
 	defer stream.Close()
 	err := stream.add(Watch{Span: Prefix(l.Name + "/"), Start: l.Revision + 1})
 	if err == nil {

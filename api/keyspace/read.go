@@ -103,6 +103,9 @@ func (k *Keys) get(ctx context.Context, at place, r *Read, local bool) (Result, 
 		level = record.LevelLinearizable
 	}
 	rec, found, fresh, err := k.cfg.Region.Get(ctx, at.key(r.From), 0, level)
+	if err == nil && !found { // a held namespace has no keys
+		err = k.checkHold(at, fresh.Positions.System, nil)
+	}
 	result := Result{Revision: fresh.Positions.Data}
 	if err != nil || !found {
 		return result, err

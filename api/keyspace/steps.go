@@ -104,10 +104,17 @@ const (
 	maxAttempts = 80
 )
 
+// ErrMixed rejects a transaction whose keys and other records are in different stores.
+var ErrMixed error = fault.New(fault.Invalid, "the namespace survives the loss of its region, so a transaction cannot combine keys with the catalog").
+	WithHint("send the operations on keys in a separate transaction")
+
 // Sequence authorizes and runs a sequence.
 func (s Space) Sequence(ctx context.Context, q *Sequence) (SequenceResult, error) {
 	if len(q.Steps) == 0 && q.Joined == nil { // nothing is authorized, so an error must not reveal the namespace
 		return SequenceResult{Revision: s.keys.Revision(), Succeeded: true}, nil
+	}
+	if len(q.Steps) == 0 {
+		s = s.Regional()
 	}
 	var sessions []uint64
 	for i := range q.Steps {
@@ -122,6 +129,12 @@ func (s Space) Sequence(ctx context.Context, q *Sequence) (SequenceResult, error
 	at, err := s.resolve(ctx)
 	if err != nil {
 		return SequenceResult{}, err
+	}
+	if q.Joined != nil && s.InGroup() {
+		return SequenceResult{}, ErrMixed
+	}
+	if q.Dry && len(q.Steps) == 0 {
+		return SequenceResult{Revision: s.keys.Revision(), Succeeded: true}, nil
 	}
 	slices.Sort(sessions)
 	if err := s.allowAttached(ctx, at, access.VerbPut, slices.Compact(sessions), false); err != nil {
@@ -229,7 +242,7 @@ func errResponseTooLarge() error {
 
 // recordSteps records the writes of a sequence for the audit log.
 func (s Space) recordSteps(list []Step, applied *record.Result) {
-	if !s.keys.cfg.Core.Audited() {
+	if !s.host.cfg.Core.Audited() {
 		return
 	}
 	note := ""

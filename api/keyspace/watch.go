@@ -105,13 +105,14 @@ const (
 // Stream delivers the events of several watchers in one namespace. Each watcher receives its events in
 // order, without gaps or duplicates. One goroutine calls Next, and any may call the other methods.
 type Stream struct {
-	hub      *hub
-	space    Space
-	at       place
-	stopping <-chan struct{}
-	wake     chan struct{}
+	hub   *hub
+	space Space
+	at    place
+	wake  chan struct{}
+	// stopping belongs to the node, and storeStopping to its replica of the store.
+	stopping, storeStopping <-chan struct{}
 
-	// doubtful is set when the namespace may have been deleted.
+	// doubtful is set when the namespace may have been deleted, or have left the store.
 	doubtful atomic.Bool
 	// taken has messages that Next has taken from the queue but not yet returned.
 	taken []Message
@@ -136,7 +137,7 @@ type Stream struct {
 
 // CountWatch counts a watch against the limits of the caller and the tenant until release is called.
 func (s Space) CountWatch() (release func(), err error) {
-	return s.keys.cfg.Core.Watches.Count(s.caller, s.name.Tenant)
+	return s.host.cfg.Core.Watches.Count(s.caller, s.name.Tenant)
 }
 
 // Stream opens a stream without watchers. It must be closed.
@@ -148,10 +149,17 @@ func (s Space) Stream(ctx context.Context) (*Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	stream := s.keys.hub.open(at, s.keys.cfg.Stopping)
+	stream := s.openStream(at)
 	stream.space = s
-	stream.doubtful.Store(true) // the view can be older than the hub
 	return stream, nil
+}
+
+// openStream opens a stream that ends when the node or the store stops, or the namespace leaves the store.
+func (s Space) openStream(at place) *Stream {
+	stream := s.keys.hub.open(at, s.host.cfg.Stopping)
+	stream.storeStopping = s.keys.cfg.Stopping
+	stream.doubtful.Store(true) // the view can be older than the hub
+	return stream
 }
 
 // Add creates a watcher. It fails with Exists if the ID is in use. A watcher that starts at a compacted

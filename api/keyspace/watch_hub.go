@@ -3,9 +3,11 @@ package keyspace
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"supercluster/api/core"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 )
@@ -17,6 +19,7 @@ const ProgressEvery = 5 * time.Second
 // It runs only while streams are open, so a region without watchers pays nothing for it.
 type hub struct {
 	region Region
+	core   *core.Core
 
 	// mu guards the hub and all of its streams and watchers.
 	mu      sync.Mutex
@@ -92,7 +95,7 @@ func (h *hub) deliver(ctx context.Context, commits []record.Commit, revision uin
 			h.deliverCommit(c)
 			h.notify(c)
 			h.revision = c.Position.Revision
-		case c.Position.Shard == record.ShardSystem && slices.ContainsFunc(c.Events, deletesNamespace):
+		case c.Position.Shard == record.ShardSystem && slices.ContainsFunc(c.Events, affectsNamespace):
 			h.doubtNamespaces()
 		}
 		h.mu.Unlock()
@@ -108,11 +111,14 @@ func (h *hub) deliver(ctx context.Context, commits []record.Commit, revision uin
 	}
 }
 
-func deletesNamespace(e record.Event) bool {
-	return e.Type == record.EventDelete && e.Record.Key.Kind.Numbered()
+// affectsNamespace reports whether an event may delete a namespace, or change its store.
+func affectsNamespace(e record.Event) bool {
+	k := &e.Record.Key
+	return e.Type == record.EventDelete && k.Kind.Numbered() || k.Kind == record.KindPlacement ||
+		k.Kind == record.KindSetting && strings.HasPrefix(k.Name, record.HoldPrefix)
 }
 
-// doubtNamespaces makes every stream check that its namespace still exists.
+// doubtNamespaces makes every stream check that its namespace is still in the store.
 func (h *hub) doubtNamespaces() {
 	for s := range h.streams {
 		s.doubtful.Store(true)

@@ -6,7 +6,6 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
@@ -77,6 +76,8 @@ func (s *Stream) Next(ctx context.Context) ([]Message, error) {
 			return nil, context.Cause(ctx)
 		case <-s.stopping:
 			return nil, errStopping
+		case <-s.storeStopping:
+			return nil, errStopping
 		}
 	}
 	select { // a busy stream never waits
@@ -84,13 +85,15 @@ func (s *Stream) Next(ctx context.Context) ([]Message, error) {
 		return nil, context.Cause(ctx)
 	case <-s.stopping:
 		return nil, errStopping
+	case <-s.storeStopping:
+		return nil, errStopping
 	default:
 		return s.complete()
 	}
 }
 
-// checkNamespace ends a stream whose namespace has been deleted. A new one with the same name has other
-// IDs, so the watchers would miss its events without noticing.
+// checkNamespace ends a stream whose namespace has been deleted or has left the store. A new one with the same name
+// has other IDs, so the watchers would miss its events without noticing.
 func (s *Stream) checkNamespace() error {
 	if !s.doubtful.Swap(false) {
 		return nil
@@ -100,10 +103,19 @@ func (s *Stream) checkNamespace() error {
 		return err
 	}
 	defer release()
-	if _, exists, err := rows.Get(record.AppendCountersKey(nil, s.at.tenant, s.at.namespace)); exists || err != nil {
+	switch n, exists, err := state.Count(rows, s.at.tenant, s.at.namespace); {
+	case err != nil:
 		return err
+	case !exists:
+		return fault.New(fault.NotFound, "the namespace of the watch has been deleted")
+	case n.Hold != 0:
+		return errMoved
 	}
-	return fault.New(fault.NotFound, "the namespace of the watch has been deleted")
+	moved, err := s.hub.core.Reads.HomeIsGroup(s.at.tenant, s.at.namespace)
+	if moved {
+		return errMoved
+	}
+	return err
 }
 
 var errStopping = fault.New(fault.Unavailable, "the node is stopping").WithHint("connect to another node")

@@ -15,9 +15,12 @@ var errRequestIDReused = fault.New(fault.Conflict, "the request ID was already u
 
 // propose has the region apply an operation on behalf of the caller.
 func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.WriteOptions) (record.Result, error) {
-	w := s.keys.cfg.Core.Writes.Of(ctx, s.caller, options)
+	w := s.host.cfg.Core.Writes.Of(ctx, s.caller, options)
 	if op.Tenant = at.tenant; w.RequestID != "" {
 		op.RequestID, op.Seen = w.RequestID, w.Seen
+		if s.InGroup() {
+			op.Seen = s.host.sights.inGroup(w.Seen)
+		}
 	}
 	switch {
 	case op.Txn != nil:
@@ -115,7 +118,7 @@ func (s Space) Compact(ctx context.Context, revision uint64, options *pb.WriteOp
 	return s.propose(ctx, at, op, options)
 }
 
-// Advance raises the revision of the region to at least a given one. All tenants share the revision, so
+// Advance raises the revision of the namespace's store to at least a given one. All tenants share the revision, so
 // only an administrator of the whole region may raise it.
 func (s Space) Advance(ctx context.Context, revision uint64, options *pb.WriteOptions) (record.Result, error) {
 	if err := s.caller.Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster}); err != nil {
@@ -123,6 +126,9 @@ func (s Space) Advance(ctx context.Context, revision uint64, options *pb.WriteOp
 	}
 	if !s.caller.Principal.Administers(access.AllTenants) {
 		return record.Result{}, fault.New(fault.Denied, "permission denied for %q: raising the revision requires the role admin in the whole region", s.caller.Principal.Name)
+	}
+	if s.unrouted != nil {
+		return record.Result{}, s.unrouted
 	}
 	return s.propose(ctx, place{}, record.Op{Type: record.OpAdvance, Advance: &record.Advance{Revision: revision}}, options)
 }

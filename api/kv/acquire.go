@@ -42,7 +42,7 @@ func (s *LockService) AcquireLock(ctx context.Context, req *pb.AcquireLockReques
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.AcquireLockResponse{Header: &pb.WriteHeader{Revision: l.Revision}, Lock: lockOf(&l)}
+	resp := &pb.AcquireLockResponse{Header: s.writeHeader(req, l.Revision, false), Lock: lockOf(&l)}
 	if position, holds := l.Find(lease); holds {
 		resp.Acquired, resp.Token = true, l.Queue[position].CreateRevision
 	}
@@ -82,5 +82,5 @@ func (s *LockService) ReleaseLock(ctx context.Context, req *pb.ReleaseLockReques
 	if err != nil {
 		return nil, err
 	}
-	return &pb.ReleaseLockResponse{Header: writeHeader(result), Released: result.Count > 0}, nil
+	return &pb.ReleaseLockResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate), Released: result.Count > 0}, nil
 }

@@ -65,7 +65,7 @@ func (s *LeaseService) GrantLease(ctx context.Context, req *pb.GrantLeaseRequest
 	if !result.Duplicate { // otherwise the TTL began with an earlier request
 		l.Remaining = ttl - time.Since(began)
 	}
-	return &pb.GrantLeaseResponse{Header: core.WriteHeader(result), Lease: leaseOf(&l)}, nil
+	return &pb.GrantLeaseResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate), Lease: leaseOf(&l)}, nil
 }
 
 // RevokeLease ends a lease.
@@ -77,7 +77,7 @@ func (s *LeaseService) RevokeLease(ctx context.Context, req *pb.RevokeLeaseReque
 	if err != nil {
 		return nil, err
 	}
-	return &pb.RevokeLeaseResponse{Header: core.WriteHeader(result)}, nil
+	return &pb.RevokeLeaseResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate)}, nil
 }
 
 // KeepAliveLeases renews leases.
@@ -110,7 +110,7 @@ func (s *LeaseService) GetLease(ctx context.Context, req *pb.GetLeaseRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.GetLeaseResponse{Header: s.header(revision, 0), Lease: leaseOf(&l)}
+	resp := &pb.GetLeaseResponse{Header: s.header(req, revision, 0), Lease: leaseOf(&l)}
 	if proto.Size(resp) > maxResponse {
 		return nil, errResponseSize("get the lease without its keys")
 	}
@@ -128,7 +128,7 @@ func (s *LeaseService) ListLeases(ctx context.Context, req *pb.ListLeasesRequest
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.ListLeasesResponse{Header: s.header(revision, 0)}
+	resp := &pb.ListLeasesResponse{Header: s.header(req, revision, 0)}
 	if len(leases) > size {
 		leases, resp.NextPageToken = leases[:size], list.token(leases[size].ID, "")
 	}

@@ -68,7 +68,7 @@ func (s *LockService) GetLock(ctx context.Context, req *pb.GetLockRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.GetLockResponse{Header: s.header(l.Revision, 0), Lock: lockOf(&l), SessionLock: sessionLockOf(acquired)}
+	resp := &pb.GetLockResponse{Header: s.header(req, l.Revision, 0), Lock: lockOf(&l), SessionLock: sessionLockOf(acquired)}
 	if acquired != nil && proto.Size(resp) > maxResponse {
 		resp.SessionLock.Holders[0].Value = nil
 	}
@@ -86,7 +86,7 @@ func (s *LockService) ListLocks(ctx context.Context, req *pb.ListLocksRequest) (
 	if err != nil {
 		return nil, err
 	}
-	resp, n := &pb.ListLocksResponse{Header: s.header(revision, 0)}, 0
+	resp, n := &pb.ListLocksResponse{Header: s.header(req, revision, 0)}, 0
 	for size := 0; n < len(locks) && size < pageBytes; n++ {
 		for _, l := range []*pb.Lock{lockOf(&locks[n]), sessionLockOf(locks[n].Acquired)} {
 			if len(l.GetHolders()) > 0 {

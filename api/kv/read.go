@@ -33,13 +33,14 @@ func keyValues(records []record.Record) []*pb.KeyValue {
 	return out
 }
 
-// read reads at the requested consistency. This region is the home of all its keys, so nothing is forwarded.
+// read reads at the requested consistency. This node has a replica of every store with keys, so nothing is forwarded.
 func (s *KeyService) read(ctx context.Context, req scoped, r *keyspace.Read, o *pb.ReadOptions) (keyspace.Result, *pb.ReadHeader, error) {
-	level, err := s.Core.Reads.Level(ctx, o, record.LevelLinearizable)
+	reads := s.coreOf(req).Reads
+	level, err := reads.Level(ctx, o, record.LevelLinearizable)
 	if err != nil {
 		return keyspace.Result{}, nil, err
 	}
-	began, fresh := time.Now(), s.Core.Reads.Freshness()
+	began, fresh := time.Now(), reads.Freshness()
 	// Another node may have shown the client a revision that this one has yet to apply.
 	local := level == record.LevelLocal && r.Revision <= fresh.Positions.Data
 	result, err := s.space(ctx, req).Read(ctx, r, local)
@@ -47,7 +48,7 @@ func (s *KeyService) read(ctx context.Context, req scoped, r *keyspace.Read, o *
 	if local {
 		age = record.Later(fresh.AgeNanos, int64(time.Since(began)))
 	}
-	return result, s.header(cmp.Or(r.Revision, result.Revision), age), err
+	return result, s.header(req, cmp.Or(r.Revision, result.Revision), age), err
 }
 
 // GetKey returns one key.

@@ -27,6 +27,8 @@ type Parts struct {
 	Keys *keyspace.Keys
 	// History returns the headers that identify the history of the region, which a restore changes.
 	History func() metadata.MD
+	// HistoryOf is History for the store of a group.
+	HistoryOf func(store any) metadata.MD
 }
 
 // KeyService serves KVService.
@@ -57,13 +59,40 @@ func (p Parts) space(ctx context.Context, req scoped) keyspace.Space {
 	return p.Keys.Space(core.CallFrom(ctx).Caller, req.GetTenant(), req.GetNamespace())
 }
 
+// coreOf returns the core of a namespace's store, to which its revisions and session tokens belong. If that store is
+// unavailable, the call fails anyway.
+func (p Parts) coreOf(req scoped) *core.Core {
+	if keys, err := p.Keys.Space(nil, req.GetTenant(), req.GetNamespace()).Store(); err == nil {
+		return keys.Core()
+	}
+	return p.Core
+}
+
+// writeHeader returns the header of a write. The server completes those of the region's own store.
+func (p Parts) writeHeader(req scoped, revision uint64, duplicate bool) *pb.WriteHeader {
+	h := &pb.WriteHeader{Revision: revision, Duplicate: duplicate}
+	if store := p.coreOf(req); store != p.Core {
+		store.Writes.Stamp(h, record.KindKV)
+	}
+	return h
+}
+
+// history returns the headers that identify the history of a namespace's store.
+func (p Parts) history(space keyspace.Space) metadata.MD {
+	keys, err := space.Store()
+	if err != nil || !space.InGroup() {
+		return p.History()
+	}
+	return p.HistoryOf(keys.Region())
+}
+
 func tenantOf(req scoped) string {
 	return registry.NamespaceOf(req.GetTenant(), req.GetNamespace()).Tenant
 }
 
 // header returns the header of a read. The age is 0 if the read was linearizable.
-func (p Parts) header(revision uint64, ageNanos int64) *pb.ReadHeader {
-	return p.Core.Reads.Begin().Header(record.Freshness{Positions: record.Positions{Data: revision}, AgeNanos: ageNanos})
+func (p Parts) header(req scoped, revision uint64, ageNanos int64) *pb.ReadHeader {
+	return p.coreOf(req).Reads.Begin().Header(record.Freshness{Positions: record.Positions{Data: revision}, AgeNanos: ageNanos})
 }
 
 func errResponseSize(hint string) error {

@@ -19,13 +19,14 @@ func (s *KeyService) WatchKeys(req *pb.WatchKeysRequest, to grpc.ServerStreaming
 	if err != nil {
 		return err
 	}
-	stream, err := s.space(ctx, req).Stream(ctx)
+	space := s.space(ctx, req)
+	stream, err := space.Stream(ctx)
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
 	if from == 0 { // "the current revision" includes every acknowledged write
-		if err := s.Core.Reads.CatchUp(ctx); err != nil {
+		if err := s.coreOf(req).Reads.CatchUp(ctx); err != nil {
 			return err
 		}
 	}
@@ -37,7 +38,7 @@ func (s *KeyService) WatchKeys(req *pb.WatchKeysRequest, to grpc.ServerStreaming
 			for first := true; ; first = false {
 				messages, err := stream.Next(ctx)
 				if err == nil && first {
-					err = s.confirm(to, messages)
+					err = s.confirm(space, to, messages)
 				}
 				if err == nil {
 					err = relay(messages, from, send)
@@ -50,11 +51,11 @@ func (s *KeyService) WatchKeys(req *pb.WatchKeysRequest, to grpc.ServerStreaming
 }
 
 // confirm sends the headers, unless the watch cannot start. Over HTTP, that error then has its own status.
-func (s *KeyService) confirm(to grpc.ServerStream, first []keyspace.Message) error {
+func (s *KeyService) confirm(space keyspace.Space, to grpc.ServerStream, first []keyspace.Message) error {
 	if len(first) > 1 && first[1].Err != nil {
 		return first[1].Err
 	}
-	return to.SendHeader(s.History())
+	return to.SendHeader(s.history(space))
 }
 
 // relay sends the messages of a watcher that starts at a revision.

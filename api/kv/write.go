@@ -18,10 +18,6 @@ import (
 // quote returns a key as an error shows it.
 func quote(key string) string { return valid.Quote(rbac.RedactAll(key)) }
 
-func writeHeader(r keyspace.Result) *pb.WriteHeader {
-	return &pb.WriteHeader{Revision: r.Revision, Duplicate: r.Duplicate}
-}
-
 // conditional is a request for one write.
 type conditional interface {
 	scoped
@@ -44,7 +40,7 @@ func (s *KeyService) write(ctx context.Context, req conditional, op keyspace.Op)
 	case len(result.Results) == 0:
 		return nil, keyspace.Result{}, fault.New(fault.Conflict, "the request ID was already used for another operation")
 	}
-	return writeHeader(result), result.Results[0], nil
+	return s.writeHeader(req, result.Revision, result.Duplicate), result.Results[0], nil
 }
 
 func errCondition(conditions []keyspace.Compare) error {
@@ -137,7 +133,7 @@ func (s *KeyService) TxnKeys(ctx context.Context, req *pb.TxnKeysRequest) (*pb.T
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.TxnKeysResponse{Header: writeHeader(result), Succeeded: result.Succeeded, Results: resultsOf(result.Results)}
+	resp := &pb.TxnKeysResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate), Succeeded: result.Succeeded, Results: resultsOf(result.Results)}
 	switch {
 	case proto.Size(resp) <= maxResponse:
 		return resp, nil
@@ -162,14 +158,25 @@ func (s *KeyService) CompactKeys(ctx context.Context, req *pb.CompactKeysRequest
 	if err != nil {
 		return nil, err
 	}
-	return &pb.CompactKeysResponse{Header: core.WriteHeader(result)}, nil
+	return &pb.CompactKeysResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate)}, nil
 }
 
-// AdvanceRevision raises the revision of the region.
+// advanced returns a space of the store whose revision a request raises.
+func (s *KeyService) advanced(ctx context.Context, req *pb.AdvanceRevisionRequest) keyspace.Space {
+	if req.GetNamespace() == "" {
+		return s.space(ctx, req).Regional()
+	}
+	return s.space(ctx, req)
+}
+
+// AdvanceRevision raises the revision of the region, or of the store of a namespace.
 func (s *KeyService) AdvanceRevision(ctx context.Context, req *pb.AdvanceRevisionRequest) (*pb.AdvanceRevisionResponse, error) {
-	result, err := s.Keys.Space(core.CallFrom(ctx).Caller, "", "").Advance(ctx, req.GetRevision(), req.GetOptions())
+	result, err := s.advanced(ctx, req).Advance(ctx, req.GetRevision(), req.GetOptions())
 	if err != nil {
 		return nil, err
 	}
-	return &pb.AdvanceRevisionResponse{Header: core.WriteHeader(result)}, nil
+	if req.GetNamespace() == "" {
+		return &pb.AdvanceRevisionResponse{Header: core.WriteHeader(result)}, nil
+	}
+	return &pb.AdvanceRevisionResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate)}, nil
 }

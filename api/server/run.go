@@ -35,6 +35,7 @@ func (s *Server) Run(ctx context.Context, grpcListener, httpListener net.Listene
 	group.Go(func() error { return servingEnded(httpServer.Serve(httpListener)) })
 	group.Go(func() error { return s.core.Instances.RunDrains(groupCtx, s.cfg.Views) })
 	group.Go(func() error { return s.openStreams.Run(groupCtx) })
+	group.Go(func() error { return s.keys.Run(groupCtx, s.log) })
 	for _, task := range s.consul.tasks() {
 		group.Go(func() error { return task(groupCtx) })
 	}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/reflection"
 
 	"supercluster/api/authn"
@@ -81,6 +82,9 @@ type Config struct {
 	ReachChanged func() <-chan struct{}
 	Homes        core.Homes        // nil: every record is this region's own
 	Federation   native.Federation // nil: this region has no identity, and so no peers
+
+	// Group is nil if the region has no identity.
+	Group keyspace.Group
 
 	// Principal identifies the caller; see authn.Identify and authn.Dev. An error rejects the call.
 	Principal func(ctx context.Context) (access.Principal, error)
@@ -291,11 +295,11 @@ func (s *Server) createAPIs() (err error) {
 		return err
 	}
 	store, _ := cfg.Region.(keyspace.Region)
-	s.keys = keyspace.New(keyspace.Config{Core: s.core, Region: store, Stopping: s.stopping})
+	s.keys = keyspace.New(keyspace.Config{Core: s.core, Region: store, Stopping: s.stopping, Group: cfg.Group})
 	if err := s.keys.Measure(cfg.Meter); err != nil {
 		return err
 	}
-	keys := kv.Parts{Core: s.core, Keys: s.keys, History: s.historyHeader}
+	keys := kv.Parts{Core: s.core, Keys: s.keys, History: func() metadata.MD { return historyHeader(cfg.Region) }, HistoryOf: historyHeader}
 	s.native, err = native.New(native.Config{
 		Keys: keys, Discovery: cfg.Discovery, Timeline: cfg.Timeline, Inventories: s.inventories,
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,

@@ -199,8 +199,8 @@ func (n *ndjson) SendHeader(md metadata.MD) error {
 }
 
 // historyHeader identifies the history that the revisions of a watch belong to.
-func (s *Server) historyHeader() metadata.MD {
-	if r, ok := s.cfg.Region.(interface{ HistoryID() string }); ok && r.HistoryID() != "" {
+func historyHeader(store any) metadata.MD {
+	if r, ok := store.(interface{ HistoryID() string }); ok && r.HistoryID() != "" {
 		return metadata.Pairs(headerHistory, r.HistoryID())
 	}
 	return nil

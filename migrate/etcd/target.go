@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -17,8 +18,8 @@ import (
 
 const (
 	listPage = 5000
-	// seenFor is how long the revision of a write serves as the seen revision of later ones.
-	seenFor = 5 * time.Second
+	// seenFor is how long the seen revision of a write serves for later ones.
+	seenFor = 250 * time.Millisecond
 )
 
 // Target is the namespace that receives the keys. Its function is called concurrently.
@@ -57,7 +58,8 @@ type writeRequest interface{ GetOptions() *pb.WriteOptions }
 func (d *destination) write(ctx context.Context, method string, request writeRequest, reply interface{ GetHeader() *pb.WriteHeader }) error {
 	options := request.GetOptions()
 	d.mu.Lock()
-	if time.Since(d.seenAt) < seenFor {
+	reused := time.Since(d.seenAt) < seenFor
+	if reused {
 		options.SeenRevision = d.seen // saves PrepareWrite a call
 	}
 	d.mu.Unlock()
@@ -66,13 +68,12 @@ func (d *destination) write(ctx context.Context, method string, request writeReq
 	if err := d.PrepareWrite(prepare, options); err != nil {
 		return err
 	}
-	if err := d.call(ctx, method, request, reply); err != nil {
-		return err
+	if !reused { // the revision of the reply can be that of a group, but a seen revision is one of the region
+		d.mu.Lock()
+		d.seen, d.seenAt = options.GetSeenRevision(), time.Now()
+		d.mu.Unlock()
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.seen, d.seenAt = max(d.seen, reply.GetHeader().GetRevision()), time.Now()
-	return nil
+	return d.call(ctx, method, request, reply)
 }
 
 func writeOptions() *pb.WriteOptions { return &pb.WriteOptions{Message: "imported from etcd"} }
@@ -85,7 +86,10 @@ func (d *destination) apply(ctx context.Context, ops []*pb.KeyOp) error {
 // advance raises the revision to at least a given one, and returns the result.
 func (d *destination) advance(ctx context.Context, revision int64) (int64, error) {
 	r := &pb.AdvanceRevisionResponse{}
-	err := d.write(ctx, pb.KVService_AdvanceRevision_FullMethodName, &pb.AdvanceRevisionRequest{Revision: uint64(revision), Options: writeOptions()}, r)
+	request := &pb.AdvanceRevisionRequest{
+		Tenant: d.Tenant, Namespace: cmp.Or(d.Namespace, "default"), Revision: uint64(revision), Options: writeOptions(),
+	}
+	err := d.write(ctx, pb.KVService_AdvanceRevision_FullMethodName, request, r)
 	return max(int64(r.GetHeader().GetRevision()), revision), err
 }
 

@@ -70,18 +70,20 @@ func TestHold_KeysBelongElsewhere(t *testing.T) {
 	compare, nested, retried := keyTxn(), keyTxn(), keyTxn(putKey("a", 1, 0))
 	compare.Txn.Compare = []record.Compare{{Key: record.KVKey(1, 1, "a"), Target: record.CompareLock, Operator: record.CompareEqual}}
 	nested.Txn.Else = []record.TxnOp{{Type: record.TxnNested, Txn: compare.Txn}}
-	retried.Tenant, retried.RequestID = 1, "r"
+	compact := compactKeysOp(1, 2)
+	retried.Tenant, retried.RequestID, compact.Tenant = 1, "r", 1
 	for _, op := range []record.Op{
 		retried, compare, nested, keyTxn(deleteKeys("")), keyTxn(record.TxnOp{Type: record.TxnGet, Key: record.KVKey(1, 1, "a")}),
 		keyTxn(step(record.StepAcquire, "a", "s", 1)), grantOp(7, 5, false), sessionOp("s", false, 0), revokeOp(7),
-		compactKeysOp(1, 2), mustParse(t, "put event:f 1"),
+		compact, mustParse(t, "put event:f 1"),
 	} {
 		w.refused(t, op, record.StatusHeld, "another store")
 	}
 	for _, line := range []string{"put kv@1.2:a 1", "put instance:i 1", "put config:c 1", "put webhook:w 1", "put override:o 1"} {
 		w.ok(t, line)
 	}
-	w.take(t, holdOp(1, 1, true), retried)
+	compact.Tenant = 0
+	w.take(t, compact, holdOp(1, 1, true), retried)
 	w.key(t, "a")
 }
 

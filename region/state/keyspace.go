@@ -24,12 +24,15 @@ func ownKeyFloor(r Reader, tenant, namespace uint32) (uint64, error) {
 	return record.DecodeKeyFloor(b)
 }
 
-func (m *machine) compactKeys(c *record.CompactKeys, r *record.Result) error {
+func (m *machine) compactKeys(op *record.Op, r *record.Result) error {
+	c := op.CompactKeys
 	if ok, err := m.hasNamespace(c.Tenant, c.Namespace, r); err != nil || !ok {
 		return err
 	}
-	if ok, err := m.routedHere(c.Tenant, c.Namespace, r); !ok {
-		return err
+	if op.Tenant != 0 { // the system compacts a namespace that changes its store
+		if ok, err := m.routedHere(c.Tenant, c.Namespace, r); !ok {
+			return err
+		}
 	}
 	floor, err := ownKeyFloor(m.kv, c.Tenant, c.Namespace)
 	if err != nil {

@@ -13,7 +13,7 @@ func (m *machine) dispatchKeyspace(op *record.Op, r *record.Result) (bool, error
 	case op.Type == record.OpRenew && op.Renew != nil:
 		return true, m.renew(op.Renew, r)
 	case op.Type == record.OpCompactKeys && op.CompactKeys != nil:
-		return true, m.compactKeys(op.CompactKeys, r)
+		return true, m.compactKeys(op, r)
 	case op.Type == record.OpAdvance && op.Advance != nil:
 		return true, m.advance(op, r)
 	default:

@@ -46,7 +46,7 @@ func (x *exchange) useCache() {
 	if !c.wanted || r.Consistent {
 		return
 	}
-	knownLeader, age := x.h.cfg.Freshness()
+	knownLeader, age := x.freshness()
 	seen := x.h.cached.add(r)
 	switch {
 	case age < c.maxAge:

@@ -39,6 +39,8 @@ type Endpoint struct {
 	Verbatim bool
 	// LastIndex returns the highest index that a response can have had at some positions. If it is nil, that is the data revision.
 	LastIndex func(r *Request, at record.Positions) uint64
+	// Freshness, if set, replaces Config.Freshness, for data that can be in another store.
+	Freshness func(r *Request) (knownLeader bool, age time.Duration)
 	Handle    func(ctx context.Context, r *Request) (Response, error)
 }
 

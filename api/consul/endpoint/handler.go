@@ -229,7 +229,7 @@ func (x *exchange) tooStale() bool {
 	if r := &x.request; x.maxStale <= 0 || r.Consistent || r.HTTP.Method != http.MethodGet {
 		return false
 	}
-	_, age := x.h.cfg.Freshness()
+	_, age := x.freshness()
 	return max(age, x.response.Age) > x.maxStale
 }
 

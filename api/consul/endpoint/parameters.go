@@ -104,7 +104,7 @@ func (x *exchange) parseConsistency() error {
 	case r.Consistent && r.Query.Has("cached"):
 		return Errorf(http.StatusBadRequest, "Cannot specify ?cached with ?consistent, conflicting semantics.")
 	case x.maxStale > 0:
-		_, age := x.h.cfg.Freshness()
+		_, age := x.freshness()
 		r.Stale, r.Consistent = age <= x.maxStale, age > x.maxStale
 	}
 	if r.Query.Has("cached") && r.HTTP.Method == http.MethodGet {

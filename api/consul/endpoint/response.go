@@ -73,10 +73,18 @@ func (x *exchange) encode() (body []byte, err error) {
 	return append(indented.Bytes(), '\n'), err
 }
 
+// freshness describes the store that serves the request.
+func (x *exchange) freshness() (knownLeader bool, age time.Duration) {
+	if r := &x.request; x.endpoint.Freshness != nil && r.Caller != nil && r.Datacenter == "" {
+		return x.endpoint.Freshness(r)
+	}
+	return x.h.cfg.Freshness()
+}
+
 // describeRead sets the headers that say how current a response is.
 func (x *exchange) describeRead(header http.Header) {
 	res, r := &x.response, &x.request
-	knownLeader, replicaAge := x.h.cfg.Freshness()
+	knownLeader, replicaAge := x.freshness()
 	age := res.Age
 	if !knownLeader && !r.Consistent {
 		age = max(age, replicaAge)

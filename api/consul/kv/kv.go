@@ -79,16 +79,24 @@ func Block(ctx context.Context, keys *keyspace.Keys, r *endpoint.Request, kind r
 	if r.Index == 0 {
 		return read(r.Stale)
 	}
-	notice, err := Space(keys, r).Notice(ctx, kind, span)
+	space := Space(keys, r)
+	notice, err := space.Notice(ctx, kind, span)
 	if err != nil {
 		_, denied := read(true) // the error must not reveal a namespace to an outsider
 		return endpoint.Response{}, cmp.Or(denied, err)
 	}
 	defer notice.Close()
+	store, err := space.Store()
+	if err != nil {
+		return endpoint.Response{}, err
+	}
 	current := false
 	return r.Block(ctx, func() (endpoint.Response, <-chan struct{}, error) {
-		res, err := read(r.Stale || current && keys.Leaderless() == 0)
+		res, err := read(r.Stale || current && store.Leaderless() == 0)
 		current = true
+		if err == nil { // the notice would miss the changes in another store
+			err = space.Moved()
+		}
 		return res, notice.Changed(), err
 	})
 }

@@ -62,9 +62,13 @@ func (q *Queries) sweep(ctx context.Context, v *registry.View, ns registry.Names
 		ended, err := q.ended(ctx, s, &x.Definition)
 		if ended {
 			found = true
+			compare := []record.Compare{modifiedAt(s.query(x.ID), x.ModifyIndex)}
+			if v.Hold(ns) == 0 { // a held namespace has no sessions here, and rejects their comparison
+				compare = append(compare, modifiedAt(s.session(x.Session), 0))
+			}
 			_, err = q.cfg.Core.Writes.Apply(ctx, record.Op{Type: record.OpTxn, Tenant: s.tenant, Txn: &record.Txn{
 				Shard: record.ShardData, Needs: record.LevelHardened,
-				Compare: []record.Compare{modifiedAt(s.query(x.ID), x.ModifyIndex), modifiedAt(s.session(x.Session), 0)},
+				Compare: compare,
 				Then:    []record.TxnOp{{Type: record.TxnDelete, Key: s.query(x.ID)}},
 			}})
 		}

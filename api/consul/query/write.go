@@ -183,6 +183,9 @@ func (q *Queries) bindSession(ctx context.Context, t *draft, d *Definition) (err
 	if d.Session == "" {
 		return nil
 	}
+	if in, ok := q.cfg.Views.View().NamespaceNamed(t.tenant, t.namespace); ok && q.cfg.Core.Reads.InGroup(in) {
+		return problem("the namespace survives the loss of its region, so a prepared query, which stays in its region, cannot have a session")
+	}
 	d.Session = strings.ToLower(d.Session)
 	ended := !uuidPattern.MatchString(d.Session)
 	if !ended {

@@ -72,7 +72,14 @@ func (s *Sessions) create(ctx context.Context, r *endpoint.Request) (res endpoin
 	for _, c := range checks.Status {
 		holds = append(holds, registry.CheckName(c.Key.Service.Name, c.Key.ID, c.Status.GetCheckId()))
 	}
-	value, err := json.Marshal(stored{Session: *session, Requires: requires, Holds: holds})
+	kept := stored{Session: *session, Requires: requires, Holds: holds}
+	if space.InGroup() {
+		if err := checkForGroup(ttl, len(holds) > 0); err != nil {
+			return res, err
+		}
+		kept.Origin = &origin{Region: regionID(v), Revision: v.At().Data}
+	}
+	value, err := json.Marshal(kept)
 	if err != nil {
 		return res, err
 	}

@@ -42,6 +42,8 @@ type monitor struct {
 	failed keySet
 	swept  time.Time
 	checks *sessionChecks
+	// grouped has the sessions in the group. Those of other regions have an empty origin.
+	grouped map[record.Key]*origin
 	// retryChecks is when to write the status of session checks again after a failure.
 	retryChecks time.Time
 }
@@ -81,7 +83,7 @@ func (m *monitor) load() (record.Positions, error) {
 	}
 	defer release()
 	m.required, m.dependents, m.servers = map[record.Key]requirements{}, map[record.Key]keySet{}, map[string]time.Time{}
-	m.checks = newSessionChecks()
+	m.checks, m.grouped = newSessionChecks(), map[record.Key]*origin{}
 	if err := state.Load(rows, []record.Kind{record.KindCheck}, func(r record.Record) error { m.checks.observe(&r, false); return nil }); err != nil {
 		return record.Positions{}, err
 	}
@@ -116,8 +118,13 @@ func (m *monitor) add(rows state.Reader, rec *record.Record) error {
 	if err != nil {
 		return err
 	}
-	m.required[rec.Key] = s.Requires
 	m.checks.addSession(rec.Key, s)
+	return m.require(rows, rec, s)
+}
+
+// require lists a session under what it requires, and fails it if that has failed.
+func (m *monitor) require(rows state.Reader, rec *record.Record, s *stored) error {
+	m.required[rec.Key] = s.Requires
 	for _, k := range s.Requires.keys(rec.Key) {
 		if m.dependents[k] == nil {
 			m.dependents[k] = keySet{}
@@ -138,6 +145,11 @@ func (m *monitor) add(rows state.Reader, rec *record.Record) error {
 }
 
 func (m *monitor) remove(session record.Key) {
+	m.forget(session)
+	delete(m.failed, session)
+}
+
+func (m *monitor) forget(session record.Key) {
 	requires := m.required[session]
 	for _, k := range requires.keys(session) {
 		if delete(m.dependents[k], session); len(m.dependents[k]) == 0 {
@@ -145,7 +157,6 @@ func (m *monitor) remove(session record.Key) {
 		}
 	}
 	delete(m.required, session)
-	delete(m.failed, session)
 }
 
 // failing reports whether a record is the status of a critical check.
@@ -164,7 +175,11 @@ func (m *monitor) fail(required record.Key) {
 }
 
 func (m *monitor) step(ctx context.Context, commits []record.Commit) error {
-	before := len(m.failed)
+	before, now := len(m.failed), time.Now()
+	sweeps := now.Sub(m.swept) >= sweepEvery
+	if sweeps || m.endangersGroup(commits) {
+		m.followGroup(ctx)
+	}
 	for i := range commits {
 		for j := range commits[i].Events {
 			if err := m.apply(&commits[i].Events[j], commits[i].Position.Revision); err != nil {
@@ -172,7 +187,7 @@ func (m *monitor) step(ctx context.Context, commits []record.Commit) error {
 			}
 		}
 	}
-	if now := time.Now(); now.Sub(m.swept) >= sweepEvery {
+	if sweeps {
 		m.swept = now
 		m.checkServers(now)
 	} else if len(m.failed) == before {
@@ -197,6 +212,9 @@ func (m *monitor) apply(e *record.Event, revision uint64) error {
 		return m.add(rows, &e.Record)
 	case k.Kind != record.KindKV && len(m.dependents[k]) > 0 && (e.Type == record.EventDelete || failing(&e.Record)):
 		for session := range m.dependents[k] {
+			if from := m.grouped[session]; from != nil && revision <= from.Revision {
+				continue
+			}
 			if e.Type == record.EventDelete || !m.checks.predates(&e.Record, session, 0) {
 				m.failed[session] = struct{}{}
 			}
@@ -247,8 +265,11 @@ func (m *monitor) endFailed(ctx context.Context) {
 func (s *Sessions) end(ctx context.Context, session record.Key) bool {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	lease := record.LeaseKey{Tenant: session.Tenant, Namespace: session.Namespace, ID: record.SessionLease(session.Name)}
-	_, err := s.cfg.Region.Propose(ctx, record.Op{Type: record.OpRevoke, Revoke: &record.Revoke{Lease: lease, Writer: record.Writer{Actor: actor}}})
+	store, lease, err := s.leaseOf(session)
+	if err != nil {
+		return false
+	}
+	_, err = store.Propose(ctx, record.Op{Type: record.OpRevoke, Revoke: &record.Revoke{Lease: lease, Writer: record.Writer{Actor: actor}}})
 	if err == nil {
 		s.invalidated.Add(ctx, 1)
 		s.cfg.Log.Info("invalidated a session because its node or a check failed or was removed", "session", session.Name)

@@ -52,6 +52,8 @@ type stored struct {
 	Requires requirements
 	// Holds has the record names of the session checks that the creator was allowed to make pass.
 	Holds []string `json:",omitempty"`
+	// Origin is set in the store of a group.
+	Origin *origin `json:",omitempty"`
 }
 
 // requirements are what must last for a session to last.

@@ -102,6 +102,16 @@ func (cfg Config) handle(ctx context.Context, r *endpoint.Request) (endpoint.Res
 	if err != nil {
 		return endpoint.Response{}, err
 	}
+	if t.catalog && len(t.steps) > 0 && t.space.InGroup() {
+		return endpoint.Response{}, keyspace.ErrMixed
+	}
+	if len(t.steps) == 0 {
+		t.space = t.space.Regional()
+	}
+	store, err := t.space.Store()
+	if err != nil {
+		return endpoint.Response{}, err
+	}
 	for range maxPlans {
 		plan, err := cfg.plan(ctx, r, t)
 		if err != nil {
@@ -120,7 +130,7 @@ func (cfg Config) handle(ctx context.Context, r *endpoint.Request) (endpoint.Res
 			out.Results = cfg.results(ctx, t, plan, &result)
 			renamePartition(out.Results, r.Origin)
 		}
-		return cfg.respond(out, t.writes || plan.Writes, result.Filtered), nil
+		return respond(store, out, t.writes || plan.Writes, result.Filtered), nil
 	}
 	return endpoint.Response{}, endpoint.Errorf(http.StatusInternalServerError,
 		"The transaction was not applied because its nodes, services or checks kept changing: send it again")
@@ -185,7 +195,7 @@ func renamePartition(results []Result, origin *endpoint.Origin) {
 	}
 }
 
-func (cfg Config) respond(out outcome, writes, filtered bool) endpoint.Response {
+func respond(store *keyspace.Keys, out outcome, writes, filtered bool) endpoint.Response {
 	slices.SortStableFunc(out.Errors, func(a, b Error) int { return cmp.Compare(a.OpIndex, b.OpIndex) })
 	res := endpoint.Response{Value: out, Header: http.Header{}}
 	if len(out.Errors) > 0 {
@@ -195,7 +205,7 @@ func (cfg Config) respond(out outcome, writes, filtered bool) endpoint.Response 
 		res.Header.Set("X-Consul-Results-Filtered-By-ACLs", "true")
 	}
 	if !writes {
-		leaderless := cfg.Keys.Leaderless()
+		leaderless := store.Leaderless()
 		res.Value = readOutcome{outcome: out, LastContact: int64(leaderless), KnownLeader: leaderless == 0}
 		res.Header.Set("X-Consul-KnownLeader", strconv.FormatBool(leaderless == 0))
 		res.Header.Set("X-Consul-LastContact", strconv.FormatInt(leaderless.Milliseconds(), 10))

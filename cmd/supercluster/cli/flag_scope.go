@@ -31,7 +31,6 @@ var (
 		"federation invite", "federation join",
 		"federation status", "federation links", "federation lag", "federation channels", "federation channel", "federation verify",
 		"federation import", "federation quarantine", "audit verify", "whoami", "login", "logout", "issuer", "mesh ca",
-		"kv advance-revision",
 	}
 	// tenantCommands are about a tenant as a whole.
 	tenantCommands = []string{"namespace", "placement ls", "auth", "token", "rbac roles", "secret keys", "secret rekey"}

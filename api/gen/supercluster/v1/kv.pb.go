@@ -1784,8 +1784,13 @@ type AdvanceRevisionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The revision that the region has at least afterwards. It cannot be lowered again.
 	// Limit: at most 2^52.
-	Revision      uint64        `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Options       *WriteOptions `protobuf:"bytes,2,opt,name=options,proto3" json:"options,omitempty"`
+	Revision uint64        `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Options  *WriteOptions `protobuf:"bytes,2,opt,name=options,proto3" json:"options,omitempty"`
+	// The tenant of `namespace`.
+	Tenant string `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// If this namespace survives the loss of its region, the revision of its group is raised instead.
+	// Default: none, which raises that of the region.
+	Namespace     string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1832,6 +1837,20 @@ func (x *AdvanceRevisionRequest) GetOptions() *WriteOptions {
 		return x.Options
 	}
 	return nil
+}
+
+func (x *AdvanceRevisionRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *AdvanceRevisionRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
 }
 
 type AdvanceRevisionResponse struct {
@@ -2014,10 +2033,12 @@ const file_supercluster_v1_kv_proto_rawDesc = "" +
 	"\brevision\x18\x03 \x01(\x04B\a\xbaH\x042\x02 \x00R\brevision\x127\n" +
 	"\aoptions\x18\x04 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"K\n" +
 	"\x13CompactKeysResponse\x124\n" +
-	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\x7f\n" +
+	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\xc7\x01\n" +
 	"\x16AdvanceRevisionRequest\x12,\n" +
 	"\brevision\x18\x01 \x01(\x04B\x10\xbaH\r2\v\x18\x80\x80\x80\x80\x80\x80\x80\b \x00R\brevision\x127\n" +
-	"\aoptions\x18\x02 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"O\n" +
+	"\aoptions\x18\x02 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x1f\n" +
+	"\x06tenant\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
+	"\tnamespace\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\"O\n" +
 	"\x17AdvanceRevisionResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header2\x8b\a\n" +
 	"\tKVService\x12a\n" +

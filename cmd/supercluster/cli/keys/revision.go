@@ -64,12 +64,23 @@ afterwards. Other namespaces and other kinds keep their history. This frees no s
 	return cmd
 }
 
+// revisionBefore returns the revision of the store that a request raises.
+func revisionBefore(ctx context.Context, c *cli.Client, request *pb.AdvanceRevisionRequest) (uint64, error) {
+	if request.GetNamespace() != "" {
+		return currentRevision(ctx, c, request.GetTenant(), request.GetNamespace())
+	}
+	read := &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE}
+	r, err := pb.NewTenantServiceClient(c.Conn).ListTenants(ctx, &pb.ListTenantsRequest{PageSize: 1, Read: read})
+	return r.GetHeader().GetRevision(), err
+}
+
 func advanceCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "advance-revision [REVISION]", Short: "Raise the revision of the region",
 		Long: `Raise the revision of the region by a number, or to at least REVISION, so that later revisions and fencing tokens are higher
 than any that clients have seen elsewhere. After a restore, use --by. All tenants share the revision, so this requires the
-role admin in the whole region. It cannot be undone.`,
+role admin in the whole region. It cannot be undone. With -n and a namespace that survives the loss of its region, this raises
+the revision of its group instead.`,
 		Example: "  supercluster kv advance-revision --by 1000000000\n  supercluster kv advance-revision 5000000", Args: cli.Args(0, 1),
 	}
 	message, by := cli.MessageFlag(cmd), cmd.Flags().Uint64("by", 0, "add this number to the current revision")
@@ -83,7 +94,8 @@ role admin in the whole region. It cannot be undone.`,
 			return fault.Field("--by", "must be between 1 and %d", uint64(record.MaxRevision))
 		}
 		return write(a, cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
-			before, err := currentRevision(ctx, c, "", "")
+			request := &pb.AdvanceRevisionRequest{Tenant: c.Tenant, Namespace: a.Flags.Namespace, Options: options}
+			before, err := revisionBefore(ctx, c, request)
 			if fault.Is(err, fault.Denied) {
 				return fault.Wrap(fault.Denied, err, "permission denied: raising the revision requires the role admin in the whole region")
 			} else if err != nil {
@@ -92,7 +104,8 @@ role admin in the whole region. It cannot be undone.`,
 			if relative {
 				revision = before + *by
 			}
-			r, err := pb.NewKVServiceClient(c.Writes).AdvanceRevision(ctx, &pb.AdvanceRevisionRequest{Revision: revision, Options: options})
+			request.Revision = revision
+			r, err := pb.NewKVServiceClient(c.Writes).AdvanceRevision(ctx, request)
 			if err != nil {
 				return err
 			}
