@@ -131,8 +131,10 @@ func dump(v *View) string {
 	for id, name := range pairs(tree.Of(v.tenantNames).KeyValues()) {
 		fmt.Fprintf(&b, "tenant id %d %q\n", id, name)
 	}
-	for name, id := range pairs(tree.Of(v.namespaces).KeyValues()) {
-		fmt.Fprintf(&b, "namespace %q %d\n", name, id)
+	for tenant, ids := range pairs(tree.Of(v.namespaces).KeyValues()) {
+		for name, id := range pairs(tree.Of(ids).KeyValues()) {
+			fmt.Fprintf(&b, "namespace %d %q %d\n", tenant, name, id)
+		}
 	}
 	for name, n := range pairs(tree.Of(v.nodes).KeyValues()) {
 		fmt.Fprintf(&b, "node %q %s\n", name, wire(n))

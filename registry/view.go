@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"encoding/binary"
 	"iter"
 	"slices"
 
@@ -23,7 +22,7 @@ type View struct {
 	tenants     *tree.Map[string, *pb.Tenant]
 	tenantNames *tree.Map[uint32, string]
 	// namespaces finds the numeric id of a namespace by its tenant's numeric id and its name.
-	namespaces *tree.Map[string, uint32]
+	namespaces *tree.Map[uint32, *tree.Map[string, uint32]]
 	// contentsByID has what is in a namespace, by its numeric ids.
 	contentsByID *tree.Map[uint64, *contents]
 	nodes        *tree.Map[string, *pb.Node]
@@ -91,7 +90,7 @@ func Empty(region string) *View {
 		region:       region,
 		tenants:      &tree.Map[string, *pb.Tenant]{},
 		tenantNames:  &tree.Map[uint32, string]{},
-		namespaces:   &tree.Map[string, uint32]{},
+		namespaces:   &tree.Map[uint32, *tree.Map[string, uint32]]{},
 		contentsByID: &tree.Map[uint64, *contents]{},
 		nodes:        &tree.Map[string, *pb.Node]{},
 		regions:      onlyRegion(region),
@@ -323,7 +322,7 @@ func (v *View) contents(tenant, namespace string) (*contents, bool) {
 	if !ok {
 		return nil, false
 	}
-	id, ok := tree.Of(v.namespaces).Get(namespaceIndex(t.GetId(), namespace))
+	id, ok := tree.Of(v.namespacesOf(t.GetId())).Get(namespace)
 	if !ok {
 		return nil, false
 	}
@@ -336,19 +335,18 @@ func (v *View) eachNamespace(tenant string, visit func(*contents) bool) {
 	if !ok {
 		return
 	}
-	prefix := namespaceIndex(t.GetId(), "")
-	tree.Of(v.namespaces).Ascend(prefix, func(k string, id uint32) bool {
-		if k[:len(prefix)] != prefix {
-			return false
-		}
+	tree.Of(v.namespacesOf(t.GetId())).Scan(func(_ string, id uint32) bool {
 		s, ok := tree.Of(v.contentsByID).Get(namespaceIDs{t.GetId(), id}.packed())
 		return !ok || visit(s)
 	})
 }
 
-// namespaceIndex orders namespaces by tenant id, then name.
-func namespaceIndex(tenant uint32, name string) string {
-	return string(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(name)), tenant)) + name
+// namespacesOf returns the numeric ids of a tenant's namespaces by name. The map must not be changed.
+func (v *View) namespacesOf(tenant uint32) *tree.Map[string, uint32] {
+	if ids, ok := tree.Of(v.namespaces).Get(tenant); ok {
+		return ids
+	}
+	return &tree.Map[string, uint32]{}
 }
 
 // Meta is where a record stands in the history of the store.

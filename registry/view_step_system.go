@@ -44,11 +44,12 @@ func (s *step) setNamespace(r *record.Record) bool {
 	if !ok {
 		return false
 	}
-	at := namespaceIndex(r.Key.Tenant, n.GetName())
-	if old, had := tree.Of(s.next.namespaces).Get(at); had && old != n.GetId() {
+	if old, had := tree.Of(s.next.namespacesOf(r.Key.Tenant)).Get(n.GetName()); had && old != n.GetId() {
 		s.dropNamespace(r.Key.Tenant, n.GetName())
 	}
-	tree.Of(s.next.namespaces).Set(at, n.GetId())
+	ids := tree.Fork(s.next.namespacesOf(r.Key.Tenant))
+	tree.Of(ids).Set(n.GetName(), n.GetId())
+	tree.Of(s.next.namespaces).Set(r.Key.Tenant, ids)
 	s.changes.Tenancy = true
 	p := s.contents(namespaceIDs{r.Key.Tenant, n.GetId()})
 	p.namespace = n
@@ -59,9 +60,15 @@ func (s *step) setNamespace(r *record.Record) bool {
 func (s *step) removeNamespace(k record.Key, _ uint64) { s.dropNamespace(k.Tenant, k.Name) }
 
 func (s *step) dropNamespace(tenant uint32, name string) {
-	id, had := tree.Of(s.next.namespaces).Delete(namespaceIndex(tenant, name))
+	ids := tree.Fork(s.next.namespacesOf(tenant))
+	id, had := tree.Of(ids).Delete(name)
 	if !had {
 		return
+	}
+	if tree.Of(ids).Len() > 0 {
+		tree.Of(s.next.namespaces).Set(tenant, ids)
+	} else {
+		tree.Of(s.next.namespaces).Delete(tenant)
 	}
 	s.changes.Tenancy = true
 	s.policy().RemoveNamespace()
