@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/quic-go/quic-go"
 
@@ -24,6 +25,10 @@ type Endpoint struct {
 
 	ready     chan struct{} // closed when transport can dial
 	transport *quic.Transport
+	sharing   *sharing // nil if the endpoint owns its port
+
+	attached atomic.Pointer[Endpoint]
+	tunnels  atomic.Pointer[Tunnels]
 
 	running    context.Context // ends when the endpoint stops: cancels attempts to dial
 	endRunning context.CancelFunc
@@ -37,6 +42,22 @@ type Endpoint struct {
 // New checks the configuration and takes ownership of the socket. It starts nothing; call Run, or Close if the endpoint is
 // not needed after all.
 func New(cfg Config, socket net.PacketConn) (*Endpoint, error) {
+	e, err := newEndpoint(cfg, socket)
+	if err != nil {
+		return nil, err
+	}
+	reset := quic.StatelessResetKey(cfg.ResetKey)
+	if cfg.ResetKey == [32]byte{} {
+		_, _ = rand.Read(reset[:]) // never fails
+	}
+	e.transport = &quic.Transport{
+		Conn: socket, StatelessResetKey: &reset, VerifySourceAddress: e.admission.needsRetry, ConnContext: withRecipient,
+	}
+	return e, nil
+}
+
+// newEndpoint returns an endpoint without a transport.
+func newEndpoint(cfg Config, socket net.PacketConn) (*Endpoint, error) {
 	if err := cfg.fill(); err != nil {
 		return nil, err
 	}
@@ -52,13 +73,6 @@ func New(cfg Config, socket net.PacketConn) (*Endpoint, error) {
 	e.metrics, err = newMetrics(cfg.Meter, e)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the link metrics")
-	}
-	reset := quic.StatelessResetKey(cfg.ResetKey)
-	if cfg.ResetKey == [32]byte{} {
-		_, _ = rand.Read(reset[:]) // never fails
-	}
-	e.transport = &quic.Transport{
-		Conn: socket, StatelessResetKey: &reset, VerifySourceAddress: e.admission.needsRetry,
 	}
 	return e, nil
 }
@@ -103,6 +117,9 @@ func (e *Endpoint) settings() *quic.Config {
 // closes the socket.
 func (e *Endpoint) Run(ctx context.Context) error {
 	defer e.codec.Close()
+	if e.sharing != nil {
+		return e.runAttached(ctx)
+	}
 	defer e.socket.Close()
 	settings := e.settings()
 	settings.GetConfigForClient = func(info *quic.ClientInfo) (*quic.Config, error) {
@@ -113,7 +130,7 @@ func (e *Endpoint) Run(ctx context.Context) error {
 		return settings, nil
 	}
 	_ = os.Setenv(disableWarning, "true") // fails only for an invalid name
-	listener, err := e.transport.Listen(e.listenConfig(), settings)
+	listener, err := e.transport.Listen(e.portConfig(), settings)
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot use the federation port")
 	}
@@ -130,7 +147,9 @@ func (e *Endpoint) Run(ctx context.Context) error {
 func (e *Endpoint) Close() {
 	e.stop()
 	e.codec.Close()
-	e.socket.Close()
+	if e.sharing == nil {
+		e.socket.Close()
+	}
 }
 
 func ignoreClosed(err error) error {
@@ -152,14 +171,7 @@ func (e *Endpoint) accept(ctx context.Context, l *quic.Listener) error {
 		case err != nil:
 			return fault.Wrap(fault.Internal, err, "the federation port was closed")
 		}
-		if !e.begin() {
-			_ = raw.CloseWithError(codeDone, "")
-			continue
-		}
-		go func() {
-			defer e.group.Done()
-			e.serve(ctx, raw)
-		}()
+		deliver(raw)
 	}
 }
 

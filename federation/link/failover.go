@@ -12,7 +12,7 @@ import (
 // failoverEvery is how often a link checks whether to switch to another server of its peer.
 const failoverEvery = time.Second
 
-// preferredRetry is the pause after an attempt to reach the preferred server.
+// preferredRetry is the default pause after an attempt to reach the preferred server.
 const preferredRetry = 30 * time.Second
 
 // failover switches the link to another server of the peer if the current one does not respond, or if another one is
@@ -94,7 +94,7 @@ func (l *Link) preferredAddress(address string) string {
 func (l *Link) dialPreferred(ctx context.Context, address string) *Conn {
 	next, _, err := l.attempt(ctx, address, l.cfg.DialTimeout)
 	l.mu.Lock()
-	l.preferAfter = time.Now().Add(preferredRetry)
+	l.preferAfter = time.Now().Add(l.cfg.PreferredRetry)
 	preferred := l.preferred == address
 	l.mu.Unlock()
 	switch {

@@ -35,6 +35,8 @@ type LinkConfig struct {
 	BackoffMax  time.Duration // longest such pause; 5 s
 	RefusedWait time.Duration // pause after a permanent error, such as a refusal by the peer; 30 s
 	Stall       time.Duration // how long a feed may be behind its head without advancing; 15 s
+	// PreferredRetry is the pause after an attempt to reach the preferred server; 30 s.
+	PreferredRetry time.Duration
 	// Silence is how long Progress may not be called before the connection is closed; 0 means any time.
 	Silence time.Duration
 	// Quiet reports whether requests over the current connection get no response. While it returns true, the link also
@@ -51,6 +53,7 @@ func (c *LinkConfig) fill() error {
 	orDefault(&c.BackoffMax, 5*time.Second)
 	orDefault(&c.RefusedWait, 30*time.Second)
 	orDefault(&c.Stall, 15*time.Second)
+	orDefault(&c.PreferredRetry, preferredRetry)
 	if c.Jitter == nil {
 		c.Jitter = rand.Float64
 	}
