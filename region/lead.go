@@ -61,6 +61,9 @@ func (r *Region) reign(ctx context.Context, p *parts, term uint64) {
 	defer changing.Wait()
 	changing.Go(func() { r.members.lead(ctx, p) })
 	changing.Go(func() { r.leases.Lead(ctx, term) })
+	if r.cfg.Group != nil {
+		changing.Go(func() { r.placeLeader(ctx, p) })
+	}
 	compact := time.NewTicker(compactEvery)
 	defer compact.Stop()
 	disarm := time.NewTicker(disarmEvery)

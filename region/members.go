@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/wire"
@@ -202,6 +203,10 @@ func (m *Members) serveGuest(ctx context.Context, g wire.Guest) ([]byte, error) 
 	switch {
 	case p == nil:
 		return nil, errStarting
+	case m.r.cfg.Group != nil && g.Method == noderpc.GroupIdentity:
+		return m.r.cfg.Group.Identity, nil
+	case m.r.cfg.Group != nil && g.Method == wire.MethodJoin:
+		return m.serveGroupJoin(ctx, g)
 	case g.Method == wire.MethodJoin:
 		return m.serveJoin(ctx, p, g)
 	case g.Method != wire.MethodRoster:

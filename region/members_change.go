@@ -135,6 +135,8 @@ func (m *Members) serveChange(ctx context.Context, _ string, payload []byte) ([]
 		switch {
 		case c.Invite != nil:
 			answer.Invitation, err = m.invite(ctx, p, d, c.Actor, c.Invite)
+		case c.Join != nil && m.r.cfg.Group != nil:
+			err = m.admitToGroup(ctx, p, d, c.Join)
 		case c.Join != nil:
 			err = m.admit(ctx, p, d, c.Join)
 		case c.Promote != "":

@@ -98,7 +98,7 @@ func (m *Members) lead(ctx context.Context, p *parts) {
 	defer tick.Stop()
 	began, failed := time.Now(), false
 	for checked := began; lifecycle.Await(ctx, tick.C); {
-		if list := p.folder.Roster(); !m.hasWork(list) && (time.Since(checked) < rolesEvery || len(list.Voters()) == len(list.Members)) {
+		if list := p.folder.Roster(); !m.hasWork(list, began) && (time.Since(checked) < rolesEvery || len(list.Voters()) == len(list.Members)) {
 			continue
 		}
 		step, err := m.step(ctx, p, began)
@@ -121,7 +121,10 @@ func (m *Members) lead(ctx context.Context, p *parts) {
 }
 
 // hasWork reports whether a member joins or leaves, or a standby may have to take over.
-func (m *Members) hasWork(list *roster.Roster) bool {
+func (m *Members) hasWork(list *roster.Roster, began time.Time) bool {
+	if m.r.cfg.Group != nil {
+		return list.Changing() || m.maySpread(list, began)
+	}
 	return list.Changing() || slices.ContainsFunc(list.Members, func(s roster.Member) bool { return s.Shown() == roster.Standby }) &&
 		slices.ContainsFunc(list.Voters(), func(v roster.Member) bool { return !m.r.hears(v.Name) })
 }
@@ -139,14 +142,11 @@ func (m *Members) step(ctx context.Context, p *parts, began time.Time) (step ros
 		}
 		reports := m.reports(ctx, d.Current())
 		for _, member := range d.Current() {
-			report, silent := reports[member.Replica], time.Since(began)
-			if ago, heard := m.r.wire.LastHeard(member.Name); heard {
-				silent = min(silent, ago)
-			}
-			report.SilentNanos = int64(silent)
+			report := reports[member.Replica]
+			report.SilentNanos = int64(m.silence(member.Name, began))
 			reports[member.Replica] = report
 		}
-		switch step = d.Step(d.group, reports); step.Action {
+		switch step = m.nextStep(d, reports); step.Action {
 		case "":
 			return nil
 		case roster.Record:
@@ -157,6 +157,14 @@ func (m *Members) step(ctx context.Context, p *parts, began time.Time) (step ros
 		return p.node.Change(ctx, d.group, step)
 	})
 	return step, err
+}
+
+// silence returns how long a member has not been heard, counting from began at the earliest.
+func (m *Members) silence(name string, began time.Time) time.Duration {
+	if ago, heard := m.r.wire.LastHeard(name); heard {
+		return min(ago, time.Since(began))
+	}
+	return time.Since(began)
 }
 
 // drain lets a living member finish its writes: after its removal it would not learn their outcome.
@@ -200,6 +208,9 @@ func (m *Members) tellReport(ctx context.Context, _ string, payload []byte) ([]b
 	ctx, cancel := context.WithTimeout(ctx, m.r.timeout().Extend(upToDateWithin, 0.75))
 	defer cancel()
 	report := roster.Report{Answers: true, Received: p.node.Received(), TakeOverNanos: int64(m.r.cfg.TakeOverAfter), AsReplica: m.r.cfg.Replica}
+	if m.r.cfg.Group != nil {
+		report.Zones = m.r.zonesHeard()
+	}
 	if _, once := p.node.Age(); once && p.node.Linearize(ctx) == nil {
 		report.UpToDate = m.adoptStored(p)
 	}

@@ -81,6 +81,8 @@ type Config struct {
 	Dev bool
 	// ElectionTimeout is the setting raft.election-timeout, which extends the other timeouts. Zero means the default.
 	ElectionTimeout time.Duration
+	// Group is nil for an ordinary region.
+	Group *GroupConfig
 
 	Log    *slog.Logger
 	Meter  metric.Meter
@@ -143,7 +145,7 @@ func New(cfg Config) (*Region, error) {
 	w, err := wire.New(wire.Config{
 		Region: cfg.Region, Node: cfg.Node, Members: cfg.Members, Listen: cfg.Listen, Listener: cfg.Listener,
 		Server: cfg.ServerTLS, Client: cfg.ClientTLS, Roots: cfg.NodeCAs, Faults: cfg.Faults, Log: cfg.Log, Meter: cfg.Meter,
-		ElectionTimeout: cfg.ElectionTimeout,
+		ElectionTimeout: cfg.ElectionTimeout, Dial: cfg.Group.dial(),
 	})
 	if err != nil {
 		return nil, err
@@ -275,7 +277,7 @@ func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) 
 		}
 		p.node, err = node.New(node.Config{
 			Node: r.cfg.Node, Dev: r.cfg.Dev, Folder: folder, Transport: r.wire.Transport(), Reachable: r.wire.Reachable,
-			Quiet: r.quiet, ElectionTimeout: r.cfg.ElectionTimeout,
+			Quiet: r.quiet, Distant: r.cfg.Group != nil, ElectionTimeout: r.cfg.ElectionTimeout,
 			Machine: p.store, Tuning: r.cfg.Tuning, Log: r.log, Meter: r.cfg.Meter,
 		})
 	}

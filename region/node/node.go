@@ -37,6 +37,8 @@ type Config struct {
 	Tuning  Tuning
 	// ElectionTimeout is the setting raft.election-timeout, which extends the other timeouts. Zero means the default.
 	ElectionTimeout time.Duration
+	// Distant is set if the members are in different regions. Writes then do not wait for earlier ones, and heartbeats are rarer.
+	Distant bool
 
 	Log   *slog.Logger
 	Meter metric.Meter
@@ -79,6 +81,9 @@ func New(cfg Config) (*Node, error) {
 	n.leader.timeout = n.timeout()
 	n.backlog.timeout = n.timeout()
 	n.grouper = newGrouper(cfg.Folder.Replica(), cfg.Folder.Boot(), cfg.Tuning.MaxGroups, cfg.Log, m, n.leader)
+	if cfg.Distant {
+		n.grouper.pipeline()
+	}
 	n.reads = newReads(n.leader, m)
 	n.tan = newTanLog(n.Fail)
 	n.tan.parting = cfg.Folder.Roster().LeavesAlone(cfg.Folder.Replica())

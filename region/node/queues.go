@@ -44,12 +44,25 @@ func (g *grouper) queueOf(op *record.Op, size int) *queue {
 // addProposers makes the queues and their proposers; maxGroups is how many groups of clients are in flight.
 func (g *grouper) addProposers(maxGroups int) {
 	for i, n := range [queueCount]int{grouped: maxGroups, singles: maxSingles} {
-		q := &g.queues[i]
-		q.ready = sync.NewCond(&g.mu)
-		for range n {
-			g.proposers = append(g.proposers, &proposer{g: g, queue: q, wake: make(chan struct{}, 1)})
-		}
+		g.queues[i].ready = sync.NewCond(&g.mu)
+		g.addProposersTo(&g.queues[i], n)
 	}
+}
+
+func (g *grouper) addProposersTo(q *queue, n int) {
+	for range n {
+		g.proposers = append(g.proposers, &proposer{g: g, queue: q, wake: make(chan struct{}, 1)})
+	}
+}
+
+// distantGroups is how many more groups are in flight if a commit takes a round trip between regions. A write then waits for
+// at most a small fraction of that time before it is proposed.
+const distantGroups = 62
+
+// pipeline makes the grouper propose without waiting for a larger group. It must be called before run.
+func (g *grouper) pipeline() {
+	g.secondGroup = 1
+	g.addProposersTo(&g.queues[grouped], distantGroups)
 }
 
 // canPropose reports whether a new group may be proposed. Without a leader the log would drop it. An operation that is still

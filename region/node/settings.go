@@ -21,6 +21,7 @@ const shard = 1
 const (
 	serverTick     = 20 * time.Millisecond // a heartbeat every 40 ms
 	devTick        = 5 * time.Millisecond  // the only node elects itself within 50 to 100 ms
+	distantTick    = 50 * time.Millisecond
 	heartbeatTicks = 2
 )
 
@@ -65,6 +66,14 @@ func (n *Node) tick() time.Duration {
 	if n.cfg.Dev {
 		return devTick
 	}
+	return n.electionTick()
+}
+
+// electionTick is the tick in which the election timeout is counted.
+func (n *Node) electionTick() time.Duration {
+	if n.cfg.Distant {
+		return distantTick
+	}
 	return serverTick
 }
 
@@ -101,7 +110,7 @@ func (n *Node) groupConfig() config.Config {
 		CheckQuorum:         true,
 		PreVote:             true,
 		OrderedConfigChange: true,
-		ElectionRTT:         uint64((n.timeout().Duration() + serverTick - 1) / serverTick),
+		ElectionRTT:         uint64((n.timeout().Duration() + n.electionTick() - 1) / n.electionTick()),
 		HeartbeatRTT:        heartbeatTicks,
 		SnapshotEntries:     snapshotEvery,
 		CompactionOverhead:  logTail,

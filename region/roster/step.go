@@ -22,6 +22,8 @@ type Report struct {
 	TakeOverNanos int64 `json:"take_over_nanos,omitempty"`
 	// AsReplica is set if its configuration has the role replica.
 	AsReplica bool `json:"as_replica,omitempty"`
+	// Zones is the number of zones that a member of a group hears.
+	Zones int `json:"zones,omitempty"`
 	// SilentNanos is how long the leader has not heard it.
 	SilentNanos int64 `json:"-"`
 }

@@ -79,6 +79,9 @@ func (w *Wire) receiveHello(ctx context.Context, conn net.Conn, members *peers) 
 	answer := welcome{region: w.cfg.Region, offersHistory: w.offersHistory(h)}
 	refusal := w.checkHello(h, members)
 	l, lasting := members.links[h.from], h.kind != KindProbe && h.kind != KindGuest
+	if named, ok := conn.(Named); ok && named.Node() != h.from {
+		refusal = fault.New(fault.Denied, "node %q claims to be node %q", named.Node(), h.from)
+	}
 	if refusal == nil && h.kind != KindGuest && !members.noFounder(h) {
 		refusal = verifyNode(conn, h.from, l.at.Address)
 	}

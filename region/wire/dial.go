@@ -28,10 +28,7 @@ func (w *Wire) dialAt(ctx, life context.Context, node string, at Peer, kind Kind
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.extend(dialTimeout+handshakeTimeout))
 	defer cancel()
-	dialer := net.Dialer{Timeout: w.timeout().Extend(dialTimeout, 0.5), KeepAliveConfig: net.KeepAliveConfig{
-		Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3,
-	}}
-	raw, err := dialer.DialContext(ctx, "tcp", address)
+	raw, err := w.connect(ctx, node, address)
 	if err != nil {
 		return nil, welcome{}, dialFault(node, address, err)
 	}
@@ -52,6 +49,22 @@ func (w *Wire) dialAt(ctx, life context.Context, node string, at Peer, kind Kind
 	_ = raw.SetDeadline(time.Time{})
 	forget := context.AfterFunc(life, func() { raw.Close() })
 	return &tracked{Conn: conn, release: func() { forget(); w.untrack(raw) }}, answer, nil
+}
+
+// Named is a connection of a transport that authenticates nodes itself.
+type Named interface {
+	// Node returns the name of the node at the other end.
+	Node() string
+}
+
+func (w *Wire) connect(ctx context.Context, node, address string) (net.Conn, error) {
+	if w.cfg.Dial != nil {
+		return w.cfg.Dial(ctx, node, address)
+	}
+	dialer := net.Dialer{Timeout: w.timeout().Extend(dialTimeout, 0.5), KeepAliveConfig: net.KeepAliveConfig{
+		Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3,
+	}}
+	return dialer.DialContext(ctx, "tcp", address)
 }
 
 // handshake does TLS and exchanges the first frames on a new connection.

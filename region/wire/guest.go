@@ -19,6 +19,8 @@ const (
 type Guest struct {
 	Method  uint8
 	Payload []byte
+	// Node is the name that the guest has given. It is verified only on a connection that is Named.
+	Node string
 	// Proves refuses an address for whose host the certificate is not valid.
 	Proves func(address string) error
 }
@@ -64,7 +66,7 @@ func (w *Wire) serveGuest(ctx context.Context, conn net.Conn, from string) {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout().Extend(guestTimeout, 3))
 	defer cancel()
 	var answer response
-	answer.payload, err = w.guests(ctx, Guest{Method: r.method, Payload: r.payload, Proves: func(address string) error {
+	answer.payload, err = w.guests(ctx, Guest{Method: r.method, Payload: r.payload, Node: from, Proves: func(address string) error {
 		if refusal := verifyNode(conn, from, address); refusal != nil {
 			return refusal
 		}

@@ -45,6 +45,8 @@ type Config struct {
 	Listen string
 	// Listener is used instead of Listen when it is set.
 	Listener net.Listener
+	// Dial replaces TCP when it is set. Its connections, and those of Listener, then implement Named.
+	Dial func(ctx context.Context, node, address string) (net.Conn, error)
 	// Server and Client are both set, or both nil for plain TCP. Their certificate getters are called at each handshake, so
 	// certificates can change while connections stay. An empty Client.ServerName is the host that is dialed.
 	Server *tls.Config
