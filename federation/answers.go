@@ -80,7 +80,7 @@ const (
 
 // answerCalls answers the calls of a peer on a stream. It leaves room for refusing forwarded calls above the limit without delaying other calls.
 func (f *Federation) answerCalls(ctx context.Context, peer link.Peer, s *link.Stream) error {
-	return rpc.Serve(ctx, s, maxCalls+maxForwards+relay.MaxPassing, func(ctx context.Context, method rpc.Method, payload []byte) ([]byte, error) {
+	return rpc.Serve(ctx, s, maxCalls+f.forwardLimit()+relay.MaxPassing, func(ctx context.Context, method rpc.Method, payload []byte) ([]byte, error) {
 		return f.answer(ctx, peer.Region, method, payload)
 	})
 }
@@ -126,6 +126,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.adopter.AnswerRetiring(ctx, peer, payload)
 	case rpc.Remove:
 		return f.answerRemove(ctx, peer, payload)
+	case rpc.Survival:
+		return f.answerSurvival(ctx, peer, payload)
 	case rpc.Relay:
 		return f.relays.Answer(ctx, peer, payload)
 	case rpc.Forward:

@@ -61,6 +61,12 @@ type Config struct {
 	Now    func() time.Time
 	Link   link.Config // without Self, Accept, Log and Meter
 	Socket net.PacketConn
+	// Host is set for a group, which uses the port of its host instead of Socket.
+	Host *Federation
+	// Survival answers the question of a tenant's member about a namespace that survives its region. It may be nil.
+	Survival func(ctx context.Context, from [16]byte, tenant uint32, question []byte) ([]byte, error)
+	// GroupStatus describes the group that this region hosts. It may be nil, and so may its result.
+	GroupStatus func() *pb.GroupStatus
 	// Forward executes a call that another region forwarded. If it is nil they are refused.
 	Forward func(ctx context.Context, c *ForwardedCall) ([]byte, error)
 	// Operator reports whether the caller, an operator in its own region, is one here. This region follows the adoptions of such callers; if it is nil,
@@ -165,7 +171,7 @@ func New(cfg Config) (*Federation, error) {
 	if f.relays, err = newRelays(f, l); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the federation metrics")
 	}
-	f.endpoint, err = link.New(l, cfg.Socket)
+	f.endpoint, err = f.newEndpoint(l)
 	return f, err
 }
 
@@ -184,7 +190,7 @@ func (f *Federation) makeParts() (err error) {
 	f.admission.Judge = f.fence.Judge
 	f.adopter = f.newAdopter()
 	if f.uplinks, err = imports.New(imports.Config{
-		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.checkHead, Handover: f.adopter.Handover,
+		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.checkHead, Handover: f.adopter.Handover, HostedAt: f.hostedAt,
 		NewLink: func(c link.LinkConfig) (*link.Link, error) { return f.endpoint.NewLink(c) },
 	}); err != nil {
 		return err
@@ -217,6 +223,7 @@ func (f *Federation) makeParts() (err error) {
 // parted closes the connections of a region that is no longer a peer or has new keys, and removes its ages.
 func (f *Federation) parted(region [16]byte) {
 	f.progress.Ages.Forget(func(n feed.ChannelID) bool { return n.Region == region })
+	f.endpoint.DropTunnels(region)
 	for _, c := range f.endpoint.Conns() {
 		if c.Peer().Region == region && !c.Joining() {
 			c.Close(fault.New(fault.Denied, "this region is no longer a peer of %s", f.peers.Name(f.here.Identity.RegionID)))

@@ -158,9 +158,9 @@ func (f *Federation) answerForward(ctx context.Context, from [16]byte, payload [
 		return nil, fault.New(fault.Unsupported, "this region does not accept calls from other regions")
 	}
 	defer f.forwards.Add(-1)
-	if f.forwards.Add(1) > maxForwards {
-		return nil, fault.New(fault.Busy, "region %q is already handling %d calls from other regions, which is the limit", f.peers.Name(f.here.Identity.RegionID), maxForwards).
-			WithRetryAfter(100 * time.Millisecond)
+	if f.forwards.Add(1) > int64(f.forwardLimit()) {
+		return nil, fault.New(fault.Busy, "region %q is already handling %d calls from other regions, which is the limit",
+			f.peers.Name(f.here.Identity.RegionID), f.forwardLimit()).WithRetryAfter(100 * time.Millisecond)
 	}
 	m := &pb.ForwardedCall{}
 	if err := proto.Unmarshal(payload, m); err != nil || len(m.GetTenant()) != 16 {

@@ -43,6 +43,9 @@ func (a Admin) Status(context.Context) (*pb.GetFederationResponse, error) {
 	}
 	out := &pb.GetFederationResponse{Region: a.f.peers.FullDocument(), Fingerprint: a.f.here.Identity.Fingerprint, Peers: peers}
 	out.Reachability = a.f.reach.Message()
+	if a.f.cfg.GroupStatus != nil {
+		out.Group = a.f.cfg.GroupStatus()
+	}
 	err = a.f.here.Read(func(r state.Reader) error {
 		row, found, err := state.ReadFederation(r)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"supercluster/health"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/drain"
+	"supercluster/node/internal/group"
 	"supercluster/node/internal/sharedaccess"
 	"supercluster/region"
 	"supercluster/registry/live"
@@ -68,6 +69,7 @@ type late struct {
 	federation *federation.Federation
 	sharing    *sharedaccess.Sender
 	replicas   *replica.Runner
+	group      *group.Host
 }
 
 // Reach returns the measured paths to the other regions, or nil without federation.

@@ -38,7 +38,8 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	sender, sharedAccess := newSharedAccess(e, peers)
 	replicas, secretReplication := newSecretReplication(e, keys, peers)
 	controller, drains := newDrains(e, proxies, peers, later, auditLog)
-	*later = late{ring: keys.ring, xds: proxies, drains: controller, federation: peers, sharing: sender, replicas: replicas}
+	host, hosting := newGroupHost(e, peers)
+	*later = late{ring: keys.ring, xds: proxies, drains: controller, federation: peers, sharing: sender, replicas: replicas, group: host}
 
 	features := []feature{
 		task("telemetry", p.telemetry.Run),
@@ -74,6 +75,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		task("xds streams", proxies.Drain), // stops before the API, which would wait for streams that clients never end
 		newLimits(e),
 		federating,
+		hosting, // uses the port of federation
 		newDiskProbe(e, later),
 		newProxyDependencies(e, peers),
 		newRemovalWatch(peers),

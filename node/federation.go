@@ -37,7 +37,13 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 		Drain: func(ctx context.Context, from [16]byte, question []byte) ([]byte, error) {
 			return later.drains.Answer(ctx, from, question)
 		},
-		Problems: func() []*pb.FederationProblem { return append(later.replicas.Problems(), later.sharing.Problems()...) },
+		Problems: func() []*pb.FederationProblem {
+			return slices.Concat(later.replicas.Problems(), later.sharing.Problems(), later.group.Problems())
+		},
+		Survival: func(ctx context.Context, from [16]byte, tenant uint32, question []byte) ([]byte, error) {
+			return later.group.Answer(ctx, from, tenant, question)
+		},
+		GroupStatus: func() *pb.GroupStatus { return later.group.Status() },
 		CopyOutdated: func(home [16]byte, tenant uint32, m *pb.Secret) bool {
 			return replica.Outdated(e.live.View(), home, tenant, m)
 		},

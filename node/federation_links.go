@@ -17,19 +17,16 @@ import (
 
 // peerTrust authenticates this server to other regions, and their servers to it.
 type peerTrust struct {
-	*process
-	issuer *ca.Issuer
-	trust  *ca.Trust
+	identity *ca.Identity
+	node     string
+	issuer   *ca.Issuer
+	trust    *ca.Trust
 }
 
 // openLinks opens the federation port, and adds it to cfg with the credentials of this server. The issuer renews them while it runs.
 func openLinks(p *process, cfg *federation.Config) (*ca.Issuer, error) {
-	issuer, err := ca.NewIssuer(ca.IssuerConfig{Identity: p.identity, Server: p.config.Node, Log: cfg.Log})
+	issuer, err := addCredentials(p.identity, p.config.Node, cfg)
 	if err != nil {
-		return nil, err
-	}
-	t := peerTrust{p, issuer, &ca.Trust{}}
-	if err := t.trust.SetRegion(p.identity.RegionID, []*x509.Certificate{p.identity.Root}); err != nil {
 		return nil, err
 	}
 	address := p.config.Listen.Federation
@@ -39,6 +36,19 @@ func openLinks(p *process, cfg *federation.Config) (*ca.Issuer, error) {
 	p.listeners.ofFeatures = append(p.listeners.ofFeatures, cfg.Socket)
 	if p.shape != nil {
 		cfg.Socket = shaper.New(cfg.Socket, p.shape)
+	}
+	return issuer, nil
+}
+
+// addCredentials gives cfg the identity of a region or a group, and the certificate of one of its servers.
+func addCredentials(id *ca.Identity, node string, cfg *federation.Config) (*ca.Issuer, error) {
+	issuer, err := ca.NewIssuer(ca.IssuerConfig{Identity: id, Server: node, Log: cfg.Log})
+	if err != nil {
+		return nil, err
+	}
+	t := peerTrust{id, node, issuer, &ca.Trust{}}
+	if err := t.trust.SetRegion(id.RegionID, []*x509.Certificate{id.Root}); err != nil {
+		return nil, err
 	}
 	cfg.Identity = t.federationIdentity()
 	cfg.Link = link.Config{
@@ -70,7 +80,7 @@ func (p peerTrust) joinTLS() *tls.Config {
 
 // resetKey is the same after a crash, secret, and no other server's: peers then notice at once that this one restarted.
 func (p peerTrust) resetKey() [32]byte {
-	sig := p.identity.Feed.Sign([]byte("supercluster stateless reset\x00" + p.config.Node))
+	sig := p.identity.Feed.Sign([]byte("supercluster stateless reset\x00" + p.node))
 	return sha256.Sum256(sig[:])
 }
 

@@ -140,9 +140,12 @@ func (api *API) moveService() *move.Service {
 			_, _, err := f.begin(ctx, r)
 			return err
 		},
-		Views: api.cfg.Views, Engines: api.cfg.Engines,
+		Views: api.cfg.Views, Engines: api.cfg.Engines, Survival: api.cfg.Survival,
 	}
 }
+
+// Survival moves namespaces to the group of several regions and back.
+type Survival = move.Survival
 
 type retentionService struct {
 	pb.UnimplementedRetentionServiceServer

@@ -63,6 +63,7 @@ type Config struct {
 	Discovery  discovery.Runner  // nil if no discovery providers run
 	Federation Federation        // nil if the region has no identity
 	Adopter    *adoption.Adopter // set together with Federation
+	Survival   Survival          // set together with Federation
 	Drains     *drain.Controller
 	Issuers    *sso.Verifier // nil to fetch the keys of issuers only on demand
 

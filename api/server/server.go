@@ -58,9 +58,10 @@ type Config struct {
 	Discovery discovery.Runner
 	// Timeline is nil where none is recorded.
 	Timeline *timeline.Recorder
-	// Adopter is set together with Federation.
-	Adopter *adoption.Adopter
-	Drains  *drains.Controller
+	// Adopter and Survival are set together with Federation.
+	Adopter  *adoption.Adopter
+	Survival native.Survival
+	Drains   *drains.Controller
 	// CheckToken, which may be nil, can reject a secret ID of the Vault API for a time.
 	CheckToken logins.TokenCheck
 	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.
@@ -301,7 +302,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	keys := kv.Parts{Core: s.core, Keys: s.keys, History: func() metadata.MD { return historyHeader(cfg.Region) }, HistoryOf: historyHeader}
 	s.native, err = native.New(native.Config{
-		Keys: keys, Discovery: cfg.Discovery, Timeline: cfg.Timeline, Inventories: s.inventories,
+		Keys: keys, Survival: cfg.Survival, Discovery: cfg.Discovery, Timeline: cfg.Timeline, Inventories: s.inventories,
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
 		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Webhooks: cfg.Webhooks, Federation: cfg.Federation, Adopter: cfg.Adopter, Drains: cfg.Drains, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,

@@ -60,6 +60,9 @@ func (l *Uplinks) addresses(region [16]byte) []string {
 		return nil
 	}
 	all := p.DialAddresses()
+	if own := l.hostedAt(p); own != "" {
+		all = append([]string{own}, slices.DeleteFunc(slices.Clone(all), func(address string) bool { return address == own })...)
+	}
 	for _, u := range l.list() {
 		u.mu.Lock()
 		for _, address := range u.hints[region] {
@@ -90,4 +93,13 @@ func (l *Uplinks) redialMoved() {
 			u.link.Retry()
 		}
 	}
+}
+
+// hostedAt returns the address of this server's replica of a group, or "". The link prefers it, because that replica stays
+// reachable whichever region is lost.
+func (l *Uplinks) hostedAt(p *peering.Peer) string {
+	if p == nil || l.cfg.HostedAt == nil {
+		return ""
+	}
+	return l.cfg.HostedAt(p.Doc)
 }

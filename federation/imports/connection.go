@@ -146,7 +146,12 @@ func (c *connection) counts(o *feed.Offer) (feed.ChannelID, bool) {
 	}
 	name := feed.ChannelID{Region: head.Region, Channel: head.Channel}
 	doc, err := record.DecodeChannelDocument(o.Document)
-	return name, err == nil && c.genuine(name, o, &head, &doc)
+	return name, err == nil && c.wanted(doc.Channel.Class) && c.genuine(name, o, &head, &doc)
+}
+
+// wanted reports whether this region imports the channels of a class. A group serves no instances.
+func (c *connection) wanted(class record.Class) bool {
+	return c.u.all.here.Identity.Group == nil || class != record.ClassEndpoints && class != record.ClassSummaries
 }
 
 // consider processes one offer. An offered channel of this region itself may prove that this region lost data. Another one is imported from this
@@ -164,7 +169,7 @@ func (c *connection) consider(ctx context.Context, o *feed.Offer) error {
 	home := up.peers.Find(head.Region)
 	doc, err := record.DecodeChannelDocument(o.Document)
 	name := feed.ChannelID{Region: head.Region, Channel: head.Channel}
-	if home == nil || err != nil || !c.genuine(name, o, &head, &doc) {
+	if home == nil || err != nil || !c.wanted(doc.Channel.Class) || !c.genuine(name, o, &head, &doc) {
 		return nil // of a region that is no peer, or with an invalid signature
 	}
 	if err := c.contradict(name, o, &head); err != nil {
@@ -228,6 +233,10 @@ func classOf(c record.Class) link.Class {
 // askLeader asks for the address of the peer's leader and lets the link prefer it. Every server of the peer can serve, but followers learn of a
 // commit one message later than the leader.
 func (c *connection) askLeader(ctx context.Context, calls *rpc.Caller) error {
+	if own := c.u.all.hostedAt(c.u.all.peers.Find(c.u.Peer.ID)); own != "" {
+		c.u.link.Prefer(own)
+		return nil
+	}
 	address, err := calls.Call(ctx, rpc.Leader, nil)
 	if fault.Is(err, fault.Unsupported) {
 		return nil // an earlier version does not know this call

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
 	"supercluster/federation/local"
@@ -26,6 +27,8 @@ type Config struct {
 	Judge func(ctx context.Context, head []byte)
 	// Handover is asked before records of a region are removed without being deleted. It may be nil.
 	Handover func(region [16]byte) (local.Handover, error)
+	// HostedAt returns the address of this server's own replica of a peer that is a group, or "". It may be nil.
+	HostedAt func(peer *pb.Region) string
 }
 
 // Uplinks are this node's links to all peers. Only the leader has them. It imports channels and makes calls over them.
@@ -95,11 +98,15 @@ func (l *Uplinks) Lead(ctx context.Context) error {
 // run keeps the link to a peer until ctx ends.
 func (l *Uplinks) run(ctx context.Context, p *peering.Peer) error {
 	u := &Uplink{all: l, Peer: p, dialed: p.DialAddresses(), behind: map[feed.ChannelID]bool{}, late: map[feed.ChannelID]time.Time{}}
-	kept, err := l.cfg.NewLink(link.LinkConfig{
+	cfg := link.LinkConfig{
 		Region:    p.ID,
 		Addresses: func() []string { return l.addresses(p.ID) },
 		Handler:   u.handle, Extra: u.extra, Quiet: u.quiet,
-	})
+	}
+	if p.Doc.GetGroup() != nil { // a server whose replica is not running yet answers as its own region
+		cfg.DialTimeout, cfg.BackoffMax, cfg.RefusedWait, cfg.PreferredRetry = 2*time.Second, time.Second, time.Second, time.Second
+	}
+	kept, err := l.cfg.NewLink(cfg)
 	if err != nil {
 		return err
 	}

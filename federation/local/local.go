@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/protobuf/proto"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
 	"supercluster/internal/base/fault"
@@ -44,6 +45,8 @@ type Identity struct {
 	Roots       [][]byte // certificates of the region's CA, DER
 	Fingerprint string
 	Sign        feed.Signer
+	// Group is nil for an ordinary region.
+	Group *pb.Group
 	// Fingerprints returns the fingerprints of certificates, for operators to compare.
 	Fingerprints func(der [][]byte) []string
 	// SetRoots sets the CA certificates by which servers of a region are trusted. Without certificates they are not.

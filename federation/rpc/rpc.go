@@ -44,6 +44,8 @@ const (
 
 	Remove  Method = 32 // remove a third region, for an operator of the caller
 	Removed Method = 33 // report whether the answering region has removed the caller, which need not be a peer
+
+	Survival Method = 40 // check, hold or report on a namespace that a group stores
 )
 
 // Message types on a stream of calls.

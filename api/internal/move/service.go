@@ -26,6 +26,8 @@ type Service struct {
 	pb.UnimplementedMoveServiceServer
 	Adopter *adoption.Adopter
 	Views   core.Views
+	// Survival is set together with Adopter.
+	Survival Survival
 	// Engines is nil if the server does not store secrets.
 	Engines *vaultengines.Engines
 	// Decide authorizes a request, and fails if the region cannot federate.
@@ -38,6 +40,12 @@ type Service struct {
 	AskLeader func(ctx context.Context, c *core.Call, req, resp proto.Message) (asked bool, err error)
 }
 
+// Survival moves namespaces to the group and back.
+type Survival interface {
+	// Set works on a request for a short time, and returns its progress. Only the leader can call it.
+	Set(ctx context.Context, req *pb.SetSurvivalRequest, principal string) (*pb.SetSurvivalResponse, error)
+}
+
 // Describe returns the service with its routes and authorization rows.
 func (s *Service) Describe() rpc.Service {
 	return rpc.Service{
@@ -47,7 +55,7 @@ func (s *Service) Describe() rpc.Service {
 			rpc.Row("MoveHome", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
 			rpc.Row("AdoptRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
 			rpc.Row("RetireRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
-			rpc.Row("SetSurvival", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+			rpc.Row("SetSurvival", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
 		},
 	}
 }
@@ -70,6 +78,22 @@ func (s *Service) MoveHome(ctx context.Context, req *pb.MoveHomeRequest) (_ *pb.
 	}
 	resp.Progress, err = s.Adopter.Move(ctx, o)
 	return resp, err
+}
+
+// SetSurvival begins a change of the setting or waits for it.
+func (s *Service) SetSurvival(ctx context.Context, req *pb.SetSurvivalRequest) (*pb.SetSurvivalResponse, error) {
+	c, resp := core.CallFrom(ctx), &pb.SetSurvivalResponse{}
+	if _, err := s.Namespace(ctx, access.VerbPut, registry.NamespaceOf(req.GetTenant(), req.GetNamespace()), ""); err != nil {
+		return nil, err
+	}
+	// All tenants share the group's members and its leader.
+	if err := s.Decide(ctx, access.Request{Verb: access.VerbAdmin, Kind: access.KindRegion}); err != nil {
+		return nil, err
+	}
+	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
+		return resp, err
+	}
+	return s.Survival.Set(ctx, req, c.Principal.Name)
 }
 
 // AdoptRegion takes over a lost region.

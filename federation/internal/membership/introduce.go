@@ -42,6 +42,7 @@ func (m *Members) roster(s *setup, tenants []*tenant) *pb.Roster {
 					roster.Regions = append(roster.Regions, &pb.Region{
 						Id: region, Name: p.Doc.GetName(), Addresses: p.Doc.GetAddresses(), ProbeAddresses: p.Doc.GetProbeAddresses(),
 						FeedKey: p.Doc.GetFeedKey(), CaCertificates: p.Doc.GetCaCertificates(), TrustDomain: p.Doc.GetTrustDomain(),
+						Group: p.Doc.GetGroup(),
 					})
 				}
 			}

@@ -22,6 +22,9 @@ func serverName(feedKey []byte) string {
 	return hex.EncodeToString(sum[:16]) + ".peer.invalid"
 }
 
+// ServerName returns the TLS server name by which peers dial the region with a feed key.
+func ServerName(feedKey []byte) string { return serverName(feedKey) }
+
 // Observe makes the federation port report rejected certificates to the gate, and show its peers that it knows them.
 func (g *Gate) Observe(l *link.Config) {
 	client, server := l.Client, l.Server

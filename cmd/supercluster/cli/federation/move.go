@@ -18,6 +18,8 @@ const operationHelp = `
 The command checks first, and asks for confirmation on a terminal. It returns when the regions that it can reach
 have the new home. If it is interrupted, run it again to continue.`
 
+const defaultStall = 2 * time.Minute
+
 // operation runs a move, a takeover or a retirement.
 type operation struct {
 	a           *cli.App
@@ -37,7 +39,7 @@ func newOperation(a *cli.App, cmd *cobra.Command) *operation {
 		a: a, cmd: cmd,
 		dryRun: cmd.Flags().Bool("dry-run", false, "check and show the change without making it"),
 		yes:    cmd.Flags().Bool("yes", false, "do not ask for confirmation"),
-		stall:  cmd.Flags().Duration("wait", 2*time.Minute, "how long to wait without progress"),
+		stall:  cmd.Flags().Duration("wait", defaultStall, "how long to wait without progress"),
 	}
 }
 

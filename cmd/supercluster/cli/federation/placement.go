@@ -74,12 +74,24 @@ health belong to the region where they are registered. Run the same command in e
 shared tenant that lack the namespace: they copy it.
 Use ` + "`placement put`" + ` to assign part of the namespace to another home.
 
-` + movedHelp + adoptHelp,
-		Example: "  supercluster namespace federate default --home dc1\n  supercluster namespace federate default --home us --adopt", Args: cli.Args(1, 1),
+` + movedHelp + adoptHelp + survivalHelp,
+		Example: "  supercluster namespace federate default --home dc1\n  supercluster namespace federate default --home us --adopt\n" +
+			"  supercluster namespace federate prod --home eu --survive region --regions eu,us --witness ap",
+		Args: cli.Args(1, 1),
 	}
 	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), cli.ForceFlag(cmd)
 	adopt, g := adoptFlag(cmd), newGuard(a, cmd)
+	survival := addSurvivalFlags(cmd)
+	o := &operation{a: a, cmd: cmd, dryRun: g.dryRun, yes: g.yes}
+	o.stall = cmd.Flags().Duration("wait", defaultStall, "with --survive, how long to wait without progress")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		req, err := survival.request(cmd, args[0], *home)
+		if err != nil {
+			return err
+		}
+		if req != nil {
+			return setSurvival(o, req)
+		}
 		return putPlacement(a, g, &pb.Placement{Namespace: args[0], Home: *home}, *force, *adopt)
 	}
 	return cmd

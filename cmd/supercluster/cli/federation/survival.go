@@ -1,0 +1,100 @@
+package federation
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+)
+
+const survivalHelp = `
+
+With --survive region, the namespace moves to a group whose replicas run inside the servers of at least three regions.
+The loss of one region then loses no write and needs no command, and keys, leases and locks are the same in all of them.
+Each write takes a round trip between regions. Run the command once, in one of those regions; --home leads while it is
+healthy. Their servers need federation.host-group: true. If the command is interrupted, run it again. --survive node
+moves the namespace back to --home.`
+
+// survivalFlags are the flags of `namespace federate` that change what a namespace survives.
+type survivalFlags struct {
+	survive, witness *string
+	regions          *[]string
+}
+
+func addSurvivalFlags(cmd *cobra.Command) survivalFlags {
+	return survivalFlags{
+		survive: cmd.Flags().String("survive", "", "the loss that costs no write: node or region (default: no change)"),
+		regions: cmd.Flags().StringSlice("regions", nil, "with --survive region, the regions that store the namespace (default: all members)"),
+		witness: cmd.Flags().String("witness", "", "with --survive region, a further region with one voter, which stores all data too"),
+	}
+}
+
+// request returns nil if the flags do not ask for a change.
+func (f survivalFlags) request(cmd *cobra.Command, namespace, home string) (*pb.SetSurvivalRequest, error) {
+	req := &pb.SetSurvivalRequest{Namespace: namespace, Home: home, Regions: *f.regions, Witness: *f.witness}
+	req.Survive = map[string]pb.Survive{"node": pb.Survive_SURVIVE_NODE, "region": pb.Survive_SURVIVE_REGION}[*f.survive]
+	switch {
+	case req.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED && cmd.Flags().Changed("survive"):
+		return nil, fault.Field("--survive", "must be node or region, not %q", *f.survive)
+	case req.GetSurvive() != pb.Survive_SURVIVE_REGION && (len(*f.regions) > 0 || *f.witness != ""):
+		return nil, fault.New(fault.Invalid, "--regions and --witness require --survive region")
+	case req.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED:
+		return nil, nil
+	case cmd.Flags().Changed("adopt") || cmd.Flags().Changed("force"):
+		return nil, fault.New(fault.Invalid, "--survive moves the records, and cannot be combined with --adopt or --force")
+	}
+	return req, nil
+}
+
+// setSurvival runs a change of the setting as an operation.
+func setSurvival(o *operation, req *pb.SetSurvivalRequest) error {
+	var last *pb.SetSurvivalResponse
+	o.call = func(ctx context.Context, c *cli.Client, dryRun bool, _ *pb.MoveProgress) (_ *pb.MoveProgress, err error) {
+		req.Tenant, req.DryRun, req.Id = c.Tenant, dryRun, last.GetId()
+		if !dryRun && last.GetProgress().GetDone() && req.GetSurvive() == pb.Survive_SURVIVE_REGION {
+			if err := federateOnce(ctx, c, req.GetNamespace()); err != nil {
+				return nil, err
+			}
+		}
+		last, err = pb.NewMoveServiceClient(c.Conn).SetSurvival(ctx, req)
+		return last.GetProgress(), err
+	}
+	o.notes = func(t *cli.Table, _ *pb.MoveProgress, done bool) {
+		if req.GetSurvive() == pb.Survive_SURVIVE_NODE {
+			t.Note("namespace %s has its home in %s, and replicates asynchronously", req.GetNamespace(), last.GetHome())
+			return
+		}
+		verb, regions := "would be", slices.Clone(last.GetRegions())
+		if done {
+			verb = "is"
+		}
+		if at := slices.Index(regions, last.GetWitness()); at >= 0 {
+			regions[at] += " (witness)"
+		}
+		t.Note("namespace %s %s stored in %s, and survives the loss of any one of them", req.GetNamespace(), verb, strings.Join(regions, ", "))
+		t.Note("%s leads while it is healthy", last.GetHome())
+	}
+	return o.run()
+}
+
+// federateOnce federates a namespace with this region as its home, unless it is federated.
+func federateOnce(ctx context.Context, c *cli.Client, namespace string) error {
+	tenant := cmp.Or(c.Tenant, "default")
+	placed, err := c.Federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: tenant})
+	if err != nil || slices.ContainsFunc(placed.GetPlacements(), func(p *pb.Placement) bool { return p.GetNamespace() == namespace }) {
+		return err
+	}
+	status, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
+	if err != nil {
+		return err
+	}
+	placement := &pb.Placement{Tenant: tenant, Namespace: namespace, Home: status.GetRegion().GetId()}
+	_, err = c.Federation.PutPlacement(ctx, &pb.PutPlacementRequest{Placement: placement})
+	return err
+}

@@ -1,0 +1,81 @@
+package federation
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/internal/recovery"
+	"supercluster/federation/link"
+	"supercluster/federation/rpc"
+	"supercluster/internal/base/fault"
+	"supercluster/region/state"
+)
+
+// maxGroupForwards replaces maxForwards in a group. All its writes are forwarded, and each takes a round trip between regions.
+const maxGroupForwards = 1024
+
+// forwardLimit bounds the concurrent forwarded calls of all peers.
+func (f *Federation) forwardLimit() int {
+	if f.cfg.Identity.Group != nil {
+		return maxGroupForwards
+	}
+	return maxForwards
+}
+
+// newEndpoint opens the links on this server's own port, or on that of its host.
+func (f *Federation) newEndpoint(l link.Config) (*link.Endpoint, error) {
+	if f.cfg.Host != nil {
+		return f.cfg.Host.endpoint.Attach(l, recovery.ServerName(f.cfg.Identity.FeedKey))
+	}
+	return link.New(l, f.cfg.Socket)
+}
+
+// hostedAt returns the address of this server's replica of a peer, or "" if it has none.
+func (f *Federation) hostedAt(peer *pb.Region) string {
+	if f.cfg.AddressOf == nil || !slices.Contains(peer.GetGroup().GetMembers(), idText(f.here.Identity.RegionID)) {
+		return ""
+	}
+	if own := f.cfg.AddressOf(f.cfg.Node); slices.Contains(peer.GetAddresses(), own) {
+		return own
+	}
+	return ""
+}
+
+// OpenTunnels starts to carry the Raft traffic of a group between the servers of its member regions.
+func (f *Federation) OpenTunnels(group *pb.Group) *link.Tunnels {
+	return f.endpoint.OpenTunnels(func(region [16]byte) bool {
+		return slices.Contains(group.GetMembers(), hex.EncodeToString(region[:]))
+	})
+}
+
+// AskAboutSurvival calls Config.Survival of a member of a shared tenant. Only the leader can.
+func (f *Federation) AskAboutSurvival(ctx context.Context, peer [16]byte, tenant uint32, question []byte) ([]byte, error) {
+	var uid [16]byte
+	if err := f.here.Read(func(r state.Reader) (err error) {
+		uid, err = tenantUID(r, tenant)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return f.uplinks.Ask(ctx, peer, rpc.Survival, append(uid[:], question...))
+}
+
+func (f *Federation) answerSurvival(ctx context.Context, peer [16]byte, payload []byte) ([]byte, error) {
+	if f.cfg.Survival == nil || len(payload) < len(peer) {
+		return nil, fault.New(fault.Unsupported, "this region cannot take part in a group")
+	}
+	if err := f.rejectWhileHealing(); err != nil {
+		return nil, err
+	}
+	tenant, err := f.linkedTenant(peer, [16]byte(payload))
+	if err != nil {
+		return nil, err
+	}
+	if !f.SharedWith(peer, tenant) {
+		return nil, fault.New(fault.Denied, "region %q does not share the tenant with %q",
+			f.peers.Name(f.here.Identity.RegionID), f.peers.Name(peer))
+	}
+	return f.cfg.Survival(ctx, peer, tenant, payload[len(peer):])
+}

@@ -1,0 +1,35 @@
+package node
+
+import (
+	"path/filepath"
+	"time"
+
+	"supercluster/api/server"
+	"supercluster/federation"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/node/internal/group"
+	"supercluster/region/noderpc"
+	"supercluster/region/roster"
+	"supercluster/secrets/ca"
+)
+
+// newGroupHost creates the host of this server's replica of the group. It is nil without federation.
+func newGroupHost(e env, peers *federation.Federation) (*group.Host, feature) {
+	if peers == nil {
+		return nil, feature{}
+	}
+	c := e.config
+	host := group.New(group.Config{
+		Dir: filepath.Join(c.DataDir, "group"), Consent: c.Federation.HostGroup, Node: c.Node, Address: e.federationAddress(),
+		NeverVotes: roster.Role(c.Role) == roster.Replica, Version: e.version,
+		Identity: e.identity, Region: e.region, Views: e.live, Federation: peers, Log: e.log("group"),
+		Credentials: func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error) {
+			return addCredentials(id, c.Node, cfg)
+		},
+	})
+	return host, feature{
+		parts: []lifecycle.Part{{Name: "group", Run: host.Run, StopWithin: 30 * time.Second}},
+		rpcs:  rpcs{noderpc.GroupConsent: host.HandleConsent},
+		api:   func(c *server.Config) { c.Survival = host },
+	}
+}

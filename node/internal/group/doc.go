@@ -1,0 +1,19 @@
+// Package group runs a server's replica of the group, which stores the namespaces that survive the loss of a region.
+//
+// The group is a region without listeners whose nodes run inside the servers of its member regions. It has its own identity, and
+// is a peer of each region of its tenants, so placed records reach it by a planned move and leave it in signed channels. Keys,
+// leases and locks are read and written in the replica of the server that a client calls.
+//
+// A Host runs in every server. It chooses the group, joins it and keeps the replica running. The group's leader carries out the
+// changes of the setting, which are stored in the group, so an interrupted command does not stop them.
+//
+// Invariants:
+//
+//	I1 a group is founded once, by the server that has made its identity; all other replicas join through the majority
+//	I2 the group serves a namespace only after every region of the tenant holds it, and a region releases its hold only after
+//	   the group has said that it does not serve the namespace
+//	I3 a failing replica, or a group without a leader, does not stop its host
+//	I4 the files of a replica are deleted only after its successor has caught up, or the group has been removed
+//
+// The methods of Host are safe for concurrent use.
+package group

@@ -1,0 +1,285 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/region"
+	"supercluster/region/noderpc"
+	"supercluster/region/record"
+	"supercluster/region/roster"
+	"supercluster/region/state"
+	"supercluster/registry"
+)
+
+// question is what a region or a group asks a member of a tenant about one namespace. With an epoch, it asks for a hold.
+type question struct {
+	Namespace string `json:"namespace"`
+	Epoch     uint64 `json:"epoch,omitempty"`
+	// Federated is set if the asking region federates the namespace already.
+	Federated bool `json:"federated,omitempty"`
+}
+
+// report is the answer to a question.
+type report struct {
+	// Revision is the data revision of a region.
+	Revision uint64 `json:"revision,omitempty"`
+	// Obstacle says why a region cannot hold the namespace.
+	Obstacle string `json:"obstacle,omitempty"`
+	// Refusing lists its servers without federation.host-group.
+	Refusing []string `json:"refusing,omitempty"`
+	// Hosts is the ID of the group that it hosts, if that is in use.
+	Hosts string `json:"hosts,omitempty"`
+	// Needed is set by a group that stores the namespace, or may be about to.
+	Needed bool `json:"needed,omitempty"`
+}
+
+func ask(ctx context.Context, f *federation.Federation, peer [16]byte, tenant uint32, q question) (answer report, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	payload, _ := json.Marshal(q) // a string and a number
+	if payload, err = f.AskAboutSurvival(ctx, peer, tenant, payload); err != nil {
+		return answer, err
+	}
+	return answer, json.Unmarshal(payload, &answer)
+}
+
+// membersOf lists the peers with which a tenant is shared, apart from groups.
+func membersOf(f *federation.Federation, tenant uint32) (all [][16]byte) {
+	peers, _ := f.Homes().List()
+	for _, p := range peers {
+		if p.Doc.GetGroup() == nil && f.SharedWith(p.ID, tenant) {
+			all = append(all, p.ID)
+		}
+	}
+	return all
+}
+
+// Answer answers the question of a member of a tenant.
+func (h *Host) Answer(ctx context.Context, from [16]byte, tenant uint32, payload []byte) ([]byte, error) {
+	var q question
+	if json.Unmarshal(payload, &q) != nil {
+		return nil, fault.New(fault.Invalid, "a question about a namespace is malformed")
+	}
+	answer, err := h.answer(ctx, from, tenant, q)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(answer)
+}
+
+func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q question) (answer report, err error) {
+	at, err := h.cfg.Region.Linearize(ctx)
+	if err == nil {
+		err = h.cfg.Views.Wait(ctx, at)
+	}
+	if err != nil {
+		return answer, err
+	}
+	if level := h.cfg.Region.Status().FeatureLevel; level < record.LevelSurvival {
+		return answer, fault.New(fault.Unsupported, "the region is at feature level %d", level)
+	}
+	name, _ := h.cfg.Views.View().TenantName(tenant)
+	_, namespace, ok := h.cfg.Views.View().NamespaceIDs(name, q.Namespace)
+	switch federated := ok && h.cfg.Federation.Homes().Federated(tenant, namespace); {
+	case !federated && (q.Epoch != 0 || q.Federated):
+		return answer, waiting("region %s does not federate namespace %q yet; if it has its own namespace of that name, "+
+			"run `supercluster namespace federate` there", h.name(h.self), q.Namespace)
+	case ok && !federated && from != idOf(h.self):
+		answer.Obstacle = "a namespace of that name exists and is not federated; run `supercluster namespace federate` in both regions first"
+	case q.Epoch != 0:
+		err = h.holdFor(ctx, from, record.Hold{Tenant: tenant, Namespace: namespace, Epoch: q.Epoch})
+	default:
+		answer.Refusing = h.refusing(ctx)
+		if doc := h.chosen(); doc != nil && h.inUse(doc) {
+			answer.Hosts = doc.GetId()
+		}
+		if ok {
+			err = read(h.cfg.Region, func(r state.Reader) error { return state.Holdable(r, tenant, namespace) })
+		}
+	}
+	if f, ok := fault.As(err); ok && f.Kind == fault.Conflict {
+		answer.Obstacle, err = f.Message, nil
+	}
+	answer.Revision = h.cfg.Region.Freshness().Positions.Data
+	return answer, err
+}
+
+// holdFor holds a namespace for a group. If this region is a member, that must be the group that it hosts.
+func (h *Host) holdFor(ctx context.Context, from [16]byte, hold record.Hold) error {
+	peer := h.cfg.Federation.Homes().Find(from)
+	if peer == nil || peer.Doc.GetGroup() == nil {
+		return fault.New(fault.Denied, "only a group can hold a namespace")
+	}
+	if slices.Contains(peer.Doc.GetGroup().GetMembers(), h.self) && h.chosen().GetId() != idText(from) {
+		return fault.New(fault.Conflict, "it hosts another group")
+	}
+	return placeHold(ctx, h.cfg.Region, hold, "group "+peer.Doc.GetName())
+}
+
+// placeHold proposes a hold unless the store has it.
+func placeHold(ctx context.Context, store *region.Region, hold record.Hold, actor string) error {
+	if epoch, err := holdOf(store, hold.Tenant, hold.Namespace); err != nil || epoch >= hold.Epoch {
+		return err
+	}
+	hold.Writer = writer(actor)
+	_, err := store.Propose(ctx, record.Op{Type: record.OpHold, Hold: &hold})
+	return err
+}
+
+// holdOf returns the epoch of a namespace's hold, or 0.
+func holdOf(store *region.Region, tenant, namespace uint32) (uint64, error) {
+	all, err := holdsIn(store)
+	for _, hold := range all {
+		if hold.Tenant == tenant && hold.Namespace == namespace {
+			return hold.Epoch, err
+		}
+	}
+	return 0, err
+}
+
+func holdsIn(store *region.Region) (all []record.Hold, err error) {
+	err = read(store, func(r state.Reader) error {
+		return state.EachHold(r, func(tenant, namespace uint32, epoch uint64) error {
+			all = append(all, record.Hold{Tenant: tenant, Namespace: namespace, Epoch: epoch})
+			return nil
+		})
+	})
+	return all, err
+}
+
+func release(ctx context.Context, store *region.Region, hold record.Hold) error {
+	hold.Release, hold.Writer = true, writer("federation")
+	_, err := store.Propose(ctx, record.Op{Type: record.OpHold, Hold: &hold})
+	return err
+}
+
+// HandleConsent tells another node of this region whether this one may host a replica.
+func (h *Host) HandleConsent(context.Context, string, []byte) ([]byte, error) {
+	return json.Marshal(h.cfg.Consent)
+}
+
+// refusing lists the running servers of this region that may not host a replica.
+func (h *Host) refusing(ctx context.Context) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, askWithin/2)
+	defer cancel()
+	for _, node := range h.cfg.Region.Alive() {
+		if answer, err := h.cfg.Region.Call(ctx, node, noderpc.GroupConsent, nil); err == nil && string(answer) != "true" {
+			names = append(names, node)
+		}
+	}
+	return names
+}
+
+// answer tells a region whether the group needs its hold of a namespace.
+func (r *replica) answer(ctx context.Context, _ [16]byte, tenant uint32, payload []byte) ([]byte, error) {
+	var q question
+	if json.Unmarshal(payload, &q) != nil {
+		return nil, fault.New(fault.Invalid, "a question about a namespace is malformed")
+	}
+	all, err := r.fresh(ctx)
+	if err != nil {
+		return nil, err
+	}
+	name, _ := r.views.View().TenantName(tenant)
+	return json.Marshal(report{Needed: all.namespaces[registry.NamespaceOf(name, q.Namespace)].State != stateOff})
+}
+
+// retireAfter is how long a group must have been passed over before a region removes it. A hold for it has ended by then.
+const retireAfter = 30 * time.Second
+
+// tidy releases the holds that no group needs, and removes unused groups and the replicas of former servers. It runs on the
+// leader of the region.
+func (h *Host) tidy(ctx context.Context) {
+	passedOver := map[string]time.Time{}
+	for lifecycle.Sleep(ctx, reviewEvery) {
+		if err := errors.Join(h.releaseHolds(ctx), h.removeUnused(ctx, passedOver), h.removeFormerServers(ctx)); err != nil {
+			h.cfg.Log.Debug("cannot tidy up after a group; retrying", "error", err)
+		}
+	}
+}
+
+func (h *Host) releaseHolds(ctx context.Context) error {
+	holds, err := holdsIn(h.cfg.Region)
+	if err != nil || len(holds) == 0 || h.fence().Fence != record.FenceNone {
+		return err
+	}
+	for _, hold := range holds {
+		needed, failed := h.needed(ctx, hold)
+		if failed == nil && !needed {
+			failed = release(ctx, h.cfg.Region, hold)
+		}
+		err = errors.Join(err, failed)
+	}
+	return err
+}
+
+// needed reports whether a group is the home of a held namespace, or says that it is about to be.
+func (h *Host) needed(ctx context.Context, hold record.Hold) (bool, error) {
+	f := h.cfg.Federation
+	ns, ok := h.cfg.Views.View().NamespaceNamed(hold.Tenant, hold.Namespace)
+	home, err := f.Homes().FreshHome(hold.Tenant, hold.Namespace, "")
+	if !ok || err != nil || !home.Known || h.groupDocument(home.Region) != nil {
+		return true, err
+	}
+	peers, _ := f.Homes().List()
+	for _, p := range peers {
+		if p.Doc.GetGroup() == nil || !f.SharedWith(p.ID, hold.Tenant) {
+			continue
+		}
+		if answer, err := ask(ctx, f, p.ID, hold.Tenant, question{Namespace: ns.Namespace}); err != nil || answer.Needed {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// groupDocument returns the document of a peer if it is a group, and otherwise nil.
+func (h *Host) groupDocument(id [16]byte) *pb.Region {
+	if p := h.cfg.Federation.Homes().Find(id); p != nil && p.Doc.GetGroup() != nil {
+		return p.Doc
+	}
+	return nil
+}
+
+func (h *Host) removeUnused(ctx context.Context, since map[string]time.Time) error {
+	all := h.groups()
+	if len(all) < 2 {
+		clear(since)
+		return nil
+	}
+	chosen := h.chosen().GetId()
+	for _, doc := range all {
+		switch id := doc.GetId(); {
+		case id == chosen || since[id].IsZero() || h.inUse(doc):
+			since[id] = time.Now()
+		case time.Since(since[id]) > retireAfter:
+			return h.cfg.Federation.Admin().RemovePeer(ctx, id, writer("federation"))
+		}
+	}
+	return nil
+}
+
+// removeFormerServers removes the replicas whose servers have left this region.
+func (h *Host) removeFormerServers(ctx context.Context) error {
+	r := h.replica.Load()
+	if r == nil || r.api.Load() == nil {
+		return nil
+	}
+	servers := h.cfg.Region.Nodes()
+	for _, member := range r.store.Nodes() {
+		node, zone := roster.SplitZone(member.Name)
+		listed := slices.ContainsFunc(servers, func(s region.NodeStatus) bool { return s.Name == node })
+		if zone == h.self && !listed && !member.Alive && member.Role != roster.Leaving {
+			return r.store.Members().Remove(ctx, "region "+h.name(h.self), member.Name)
+		}
+	}
+	return nil
+}

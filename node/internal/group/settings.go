@@ -1,0 +1,156 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"supercluster/internal/base/fault"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry"
+)
+
+// The states of a namespace in the group.
+const (
+	stateOff       = ""
+	stateEnabling  = "enabling"
+	stateSurviving = "surviving"
+	stateDisabling = "disabling"
+)
+
+const (
+	settingPrefix = "survival/"
+	preferredName = "survival-leader"
+)
+
+// setting is the group's record of a namespace. It changes only by compare-and-swap.
+type setting struct {
+	State string `json:"state,omitempty"`
+	// ID identifies the last change, and is the epoch of its holds. It increases with each change.
+	ID uint64 `json:"id"`
+	// Home is the ID of the preferred region, or of the new home while disabling.
+	Home      string `json:"home"`
+	Principal string `json:"principal"`
+	// Waiting is what the change or the holds are waiting for. Failure is why the change was given up.
+	Waiting string `json:"waiting,omitempty"`
+	Failure string `json:"failure,omitempty"`
+
+	revision uint64
+}
+
+// settings has the records of all namespaces at one system revision. It is immutable.
+type settings struct {
+	revision   uint64
+	namespaces map[registry.NamespaceKey]setting
+	preferred  string
+}
+
+func settingKey(name string) record.Key {
+	return record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: name}
+}
+
+func namespaceKey(ns registry.NamespaceKey) record.Key {
+	return settingKey(settingPrefix + ns.Tenant + "/" + ns.Namespace)
+}
+
+// current returns the settings that this replica has applied. They are empty while the store cannot be read.
+func (r *replica) current() *settings {
+	s, err := r.load()
+	if err != nil {
+		return &settings{}
+	}
+	return s
+}
+
+// fresh returns the settings with all acknowledged changes.
+func (r *replica) fresh(ctx context.Context) (*settings, error) {
+	at, err := r.store.Linearize(ctx)
+	if err == nil {
+		err = r.views.Wait(ctx, at)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r.load()
+}
+
+func (r *replica) load() (*settings, error) {
+	revision := r.store.Freshness().Positions.System
+	if s := r.settings.Load(); s != nil && s.revision >= revision {
+		return s, nil
+	}
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	if s := r.settings.Load(); s != nil && s.revision >= revision {
+		return s, nil
+	}
+	s := &settings{revision: revision, namespaces: map[registry.NamespaceKey]setting{}}
+	if err := read(r.store, s.read); err != nil {
+		return nil, err
+	}
+	r.settings.Store(s)
+	return s, nil
+}
+
+func (s *settings) read(rows state.Reader) error {
+	preferred, _, err := state.Get(rows, settingKey(preferredName), 0)
+	if err != nil {
+		return err
+	}
+	s.preferred = string(preferred.Value)
+	all := record.Range{
+		Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, From: settingPrefix, To: record.PrefixEnd(settingPrefix),
+	}
+	var malformed error
+	err = state.EachRecord(rows, all, 0, func(rec *record.Record) bool {
+		tenant, namespace, _ := strings.Cut(strings.Clone(rec.Key.Name[len(settingPrefix):]), "/")
+		one := setting{revision: rec.ModifyRevision}
+		if err := json.Unmarshal(rec.Value, &one); err != nil {
+			malformed = fault.Wrap(fault.Internal, err, "the group's record of namespace %s/%s is malformed", tenant, namespace)
+		}
+		s.namespaces[registry.NamespaceOf(tenant, namespace)] = one
+		return malformed == nil
+	})
+	return errors.Join(err, malformed)
+}
+
+// serves reports whether the keys of a namespace are in the group.
+func (r *replica) serves(ns registry.NamespaceKey) bool {
+	return r.current().namespaces[ns].State == stateSurviving
+}
+
+var errChanged = fault.New(fault.Busy, "the setting has just been changed by another command")
+
+// update stores the record of a namespace, unless it has changed since it was read. A surviving namespace with lead set also
+// chooses the preferred region.
+func (r *replica) update(ctx context.Context, ns registry.NamespaceKey, s setting, lead bool) error {
+	value, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	key := namespaceKey(ns)
+	txn := &record.Txn{
+		Shard: key.Shard, Writer: writer(s.Principal), Then: []record.TxnOp{{Type: record.TxnPut, Key: key, Value: value}},
+		Compare: []record.Compare{{Key: key, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: s.revision}},
+	}
+	if lead {
+		txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: settingKey(preferredName), Value: []byte(s.Home)})
+	}
+	result, err := r.store.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn})
+	if err == nil && !result.Txn.Succeeded {
+		return errChanged
+	}
+	return err
+}
+
+// next returns the record that begins a change.
+func (s setting) next(state, home, principal string) setting {
+	return setting{State: state, ID: max(s.ID+1, uint64(time.Now().UnixMicro())), Home: home, Principal: principal, revision: s.revision}
+}
+
+func writer(actor string) record.Writer {
+	return record.Writer{Time: time.Now().UnixNano(), Actor: actor, Message: "survival of a namespace"}
+}

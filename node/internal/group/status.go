@@ -1,0 +1,90 @@
+package group
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/roster"
+)
+
+// Status describes the group as this server sees it. It is nil if the region hosts none.
+func (h *Host) Status() *pb.GroupStatus {
+	doc := h.chosen()
+	if doc == nil {
+		return nil
+	}
+	out, byID := &pb.GroupStatus{Name: doc.GetName(), Id: doc.GetId()}, map[string]*pb.GroupMember{}
+	for _, id := range doc.GetGroup().GetMembers() {
+		byID[id] = &pb.GroupMember{Region: h.name(id), RegionId: id, Witness: id == doc.GetGroup().GetWitness()}
+		out.Members = append(out.Members, byID[id])
+	}
+	slices.SortFunc(out.Members, func(a, b *pb.GroupMember) int { return cmp.Compare(a.GetRegion(), b.GetRegion()) })
+	if _, err := h.serving(); err != nil {
+		out.ReplicaError = err.Error()
+	}
+	r := h.replica.Load()
+	if r == nil {
+		return out
+	}
+	for _, n := range r.store.Nodes() {
+		if node, zone := roster.SplitZone(n.Name); byID[zone] != nil {
+			byID[zone].Replicas = append(byID[zone].Replicas, &pb.GroupReplica{Node: node, Role: string(n.Role), Alive: n.Alive, Leader: n.Leader})
+		}
+	}
+	all := r.current()
+	out.Available = out.GetReplicaError() == "" && r.store.Leaderless() == 0
+	out.SurvivesLoss, out.Preferred = out.GetAvailable() && r.store.SurvivesLoss(), byID[all.preferred].GetRegion()
+	for ns, s := range all.namespaces {
+		if s.State != stateOff {
+			out.Namespaces = append(out.Namespaces, &pb.SurvivingNamespace{Tenant: ns.Tenant, Namespace: ns.Namespace, State: s.State, Waiting: s.Waiting})
+		}
+	}
+	slices.SortFunc(out.Namespaces, func(a, b *pb.SurvivingNamespace) int {
+		return cmp.Or(cmp.Compare(a.GetTenant(), b.GetTenant()), cmp.Compare(a.GetNamespace(), b.GetNamespace()))
+	})
+	return out
+}
+
+// Problems lists what threatens the surviving namespaces.
+func (h *Host) Problems() (all []*pb.FederationProblem) {
+	doc := h.chosen()
+	if doc == nil || !h.inUse(doc) {
+		return nil
+	}
+	status := h.Status()
+	add := func(code, region, format string, args ...any) {
+		all = append(all, &pb.FederationProblem{
+			Code: code, Region: region, Summary: fmt.Sprintf(format, args...), Command: "supercluster federation status",
+		})
+	}
+	switch weak := weakest(status); {
+	case !status.GetAvailable():
+		add("survival-no-majority", "", "this server cannot write to the surviving namespaces: %s",
+			cmp.Or(status.GetReplicaError(), "it does not reach a majority of the group's voters"))
+	case !status.GetSurvivesLoss() && weak != "":
+		add("survival-degraded", weak, "voters of the group in region %s are missing, so the loss of another region would stop "+
+			"the writes of the surviving namespaces", weak)
+	case !status.GetSurvivesLoss():
+		add("survival-degraded", "", "the voters of the group are changing, so the loss of a region could stop the writes of the "+
+			"surviving namespaces")
+	}
+	for _, ns := range status.GetNamespaces() {
+		if ns.GetWaiting() != "" {
+			add("survival-waiting", "", "namespace %s/%s is %s: %s", ns.GetTenant(), ns.GetNamespace(), ns.GetState(), ns.GetWaiting())
+		}
+	}
+	return all
+}
+
+// weakest returns a region that has no voter, or one that does not respond.
+func weakest(status *pb.GroupStatus) string {
+	for _, m := range status.GetMembers() {
+		voters := slices.DeleteFunc(slices.Clone(m.GetReplicas()), func(r *pb.GroupReplica) bool { return r.GetRole() != string(roster.Voter) })
+		if len(voters) == 0 || slices.ContainsFunc(voters, func(r *pb.GroupReplica) bool { return !r.GetAlive() }) {
+			return m.GetRegion()
+		}
+	}
+	return ""
+}
