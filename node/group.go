@@ -30,6 +30,6 @@ func newGroupHost(e env, peers *federation.Federation) (*group.Host, feature) {
 	return host, feature{
 		parts: []lifecycle.Part{{Name: "group", Run: host.Run, StopWithin: 30 * time.Second}},
 		rpcs:  rpcs{noderpc.GroupConsent: host.HandleConsent},
-		api:   func(c *server.Config) { c.Survival = host },
+		api:   func(c *server.Config) { c.Survival, c.Group = host, host },
 	}
 }

@@ -81,10 +81,11 @@ func New(cfg Config) (*Node, error) {
 	n.leader.timeout = n.timeout()
 	n.backlog.timeout = n.timeout()
 	n.grouper = newGrouper(cfg.Folder.Replica(), cfg.Folder.Boot(), cfg.Tuning.MaxGroups, cfg.Log, m, n.leader)
+	n.reads = newReads(n.leader, m)
 	if cfg.Distant {
 		n.grouper.pipeline()
+		n.reads.addLanes(distantLanes)
 	}
-	n.reads = newReads(n.leader, m)
 	n.tan = newTanLog(n.Fail)
 	n.tan.parting = cfg.Folder.Roster().LeavesAlone(cfg.Folder.Replica())
 	n.incoming = incoming{dir: cfg.Folder.dir, replica: cfg.Folder.Replica(), durable: &n.tan.durable, fail: n.Fail}

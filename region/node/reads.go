@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // readRetry is how long a ReadIndex may take before another one is sent: its message may be lost. Later attempts wait up to
@@ -14,10 +15,11 @@ import (
 const readRetry = 250 * time.Millisecond
 
 // reads makes the local state cover every write that was acknowledged before a read arrived. One ReadIndex is in flight for all
-// readers; readers that arrive meanwhile share the next one, since the leader may have answered the first already.
+// readers; readers that arrive meanwhile share the next one, since the leader may have answered the first already. Between regions,
+// several lanes each have one in flight, so that a read does not wait for the round trip of another.
 type reads struct {
 	leader  *leaderCell
-	woken   chan struct{} // the leader changed, or run ends
+	lanes   []*readLane // never changes after run has begun
 	metrics *metrics
 
 	// fresh is the time at which the newest answered ReadIndex was sent.
@@ -37,7 +39,24 @@ type readBatch struct {
 }
 
 func newReads(leader *leaderCell, m *metrics) *reads {
-	return &reads{leader: leader, metrics: m, woken: make(chan struct{}, 1), begin: make(chan struct{}, 1)}
+	r := &reads{leader: leader, metrics: m, begin: make(chan struct{}, 1)}
+	r.addLanes(1)
+	return r
+}
+
+// distantLanes is how many more ReadIndex requests are in flight between regions.
+const distantLanes = 15
+
+// readLane serves one batch at a time.
+type readLane struct {
+	*reads
+	woken chan struct{} // the leader changed, or run ends
+}
+
+func (r *reads) addLanes(n int) {
+	for range n {
+		r.lanes = append(r.lanes, &readLane{reads: r, woken: make(chan struct{}, 1)})
+	}
 }
 
 // linearize waits until the local state covers every write acknowledged before the call.
@@ -100,14 +119,21 @@ func (r *reads) notKnown(cause error) error {
 
 // wake ends the wait for an answer or a pause, so that a ReadIndex is sent again.
 func (r *reads) wake() {
-	select {
-	case r.woken <- struct{}{}:
-	default:
+	for _, lane := range r.lanes {
+		lifecycle.Wake(lane.woken)
 	}
 }
 
 // run serves batches until ctx ends.
 func (r *reads) run(ctx context.Context, log groupLog) {
+	var lanes sync.WaitGroup
+	for _, lane := range r.lanes {
+		lanes.Go(func() { lane.serveAll(ctx, log) })
+	}
+	lanes.Wait()
+}
+
+func (r *readLane) serveAll(ctx context.Context, log groupLog) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -137,7 +163,7 @@ func (r *reads) close() bool {
 }
 
 // serve sends a ReadIndex for a batch until one is answered.
-func (r *reads) serve(ctx context.Context, log groupLog, batch *readBatch) error {
+func (r *readLane) serve(ctx context.Context, log groupLog, batch *readBatch) error {
 	first := r.leader.timeout.Extend(readRetry, 0.5)
 	for patience := first; ctx.Err() == nil; {
 		left := time.Until(batch.deadline)
@@ -160,7 +186,7 @@ func (r *reads) serve(ctx context.Context, log groupLog, batch *readBatch) error
 			continue
 		}
 		if r.await(ctx, a, min(patience, left)) {
-			r.fresh.Store(&started)
+			r.confirm(started)
 			r.metrics.read(time.Since(started))
 			return nil
 		}
@@ -174,7 +200,7 @@ func (r *reads) serve(ctx context.Context, log groupLog, batch *readBatch) error
 }
 
 // await waits for one ReadIndex; false when another one should be sent. Dragonboat times out the one that is left.
-func (r *reads) await(ctx context.Context, a attempt, within time.Duration) bool {
+func (r *readLane) await(ctx context.Context, a attempt, within time.Duration) bool {
 	timer := time.NewTimer(within)
 	defer timer.Stop()
 	stop := context.AfterFunc(ctx, r.wake)
@@ -191,13 +217,22 @@ func (r *reads) await(ctx context.Context, a attempt, within time.Duration) bool
 	return false
 }
 
-func (r *reads) pause(ctx context.Context, d time.Duration) {
+func (r *readLane) pause(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 	case <-r.woken:
 	case <-timer.C:
+	}
+}
+
+// confirm notes that a ReadIndex has been answered. The lanes can finish in any order.
+func (r *reads) confirm(sent time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if last := r.fresh.Load(); last == nil || sent.After(*last) {
+		r.fresh.Store(&sent)
 	}
 }
 

@@ -65,6 +65,12 @@ func setSurvival(o *operation, req *pb.SetSurvivalRequest) error {
 		last, err = pb.NewMoveServiceClient(c.Conn).SetSurvival(ctx, req)
 		return last.GetProgress(), err
 	}
+	o.finish = func(_ *cli.Client, plan, result *pb.MoveProgress) error {
+		if from := cmp.Or(plan.GetPlacements()...).GetFrom(); from != "" && len(result.GetPlacements()) > 0 {
+			result.Placements[0].From = from // the server no longer knows it
+		}
+		return nil
+	}
 	o.notes = func(t *cli.Table, _ *pb.MoveProgress, done bool) {
 		if req.GetSurvive() == pb.Survive_SURVIVE_NODE {
 			t.Note("namespace %s has its home in %s, and replicates asynchronously", req.GetNamespace(), last.GetHome())
