@@ -1212,6 +1212,12 @@ paths:
                 GetFederation returns the federation status of this region: its incarnation, fence, peers and
                  problems.
             operationId: FederationService_GetFederation
+            parameters:
+                - name: group
+                  in: query
+                  description: Returns the status of the group that this region hosts, instead of its own.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -11721,6 +11727,15 @@ components:
                     items:
                         $ref: '#/components/schemas/RegionReadiness'
                     description: The responding region, followed by its peers by name.
+                group:
+                    allOf:
+                        - $ref: '#/components/schemas/GroupStatus'
+                    description: The group that stores the surviving namespaces. Absent if this region hosts none.
+                problems:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/FederationProblem'
+                    description: The problems of that group.
         GetRegionTrafficResponse:
             type: object
             properties:
@@ -13999,6 +14014,9 @@ components:
                 system_revision:
                     type: string
                     description: The current revision of the system shard, which holds tenants, namespaces and peers.
+                group_revision:
+                    type: string
+                    description: The current revision of the group. 0 if the region hosts none.
         ListServersResponse:
             type: object
             properties:
@@ -17915,6 +17933,12 @@ components:
                     items:
                         type: string
                     description: Conditions that need attention but do not stop the backups.
+                group:
+                    allOf:
+                        - $ref: '#/components/schemas/ScheduleStatus'
+                    description: |-
+                        The schedule's backups of the group that stores the surviving namespaces. Absent if there are
+                         none. `problems` and `state` above cover them too.
             description: ScheduleStatus describes the backups that a schedule has stored and verified.
         Schema:
             type: object
@@ -20281,7 +20305,10 @@ components:
                     $ref: '#/components/schemas/Secret'
         UnfenceRequest:
             type: object
-            properties: {}
+            properties:
+                group:
+                    type: boolean
+                    description: Lifts the fence of the restored group that this region hosts, instead of its own.
         UnfenceResponse:
             type: object
             properties:

@@ -209,8 +209,10 @@ type ListScheduleStatusResponse struct {
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The current revision of the system shard, which holds tenants, namespaces and peers.
 	SystemRevision uint64 `protobuf:"varint,4,opt,name=system_revision,json=systemRevision,proto3" json:"system_revision,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The current revision of the group. 0 if the region hosts none.
+	GroupRevision uint64 `protobuf:"varint,5,opt,name=group_revision,json=groupRevision,proto3" json:"group_revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListScheduleStatusResponse) Reset() {
@@ -271,6 +273,13 @@ func (x *ListScheduleStatusResponse) GetSystemRevision() uint64 {
 	return 0
 }
 
+func (x *ListScheduleStatusResponse) GetGroupRevision() uint64 {
+	if x != nil {
+		return x.GroupRevision
+	}
+	return 0
+}
+
 // ScheduleStatus describes the backups that a schedule has stored and verified.
 type ScheduleStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -291,7 +300,10 @@ type ScheduleStatus struct {
 	// The latest revision of the system shard that the leader has confirmed as stored.
 	SystemRevision uint64 `protobuf:"varint,9,opt,name=system_revision,json=systemRevision,proto3" json:"system_revision,omitempty"`
 	// Conditions that need attention but do not stop the backups.
-	Warnings      []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The schedule's backups of the group that stores the surviving namespaces. Absent if there are
+	// none. `problems` and `state` above cover them too.
+	Group         *ScheduleStatus `protobuf:"bytes,11,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -396,6 +408,13 @@ func (x *ScheduleStatus) GetWarnings() []string {
 	return nil
 }
 
+func (x *ScheduleStatus) GetGroup() *ScheduleStatus {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
 var File_supercluster_v1_backup_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_backup_proto_rawDesc = "" +
@@ -413,12 +432,13 @@ const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"\aprofile\x18\a \x01(\tR\aprofile\x12\x16\n" +
 	"\x06paused\x18\b \x01(\bR\x06paused\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"\x1b\n" +
-	"\x19ListScheduleStatusRequest\"\xb4\x01\n" +
+	"\x19ListScheduleStatusRequest\"\xdb\x01\n" +
 	"\x1aListScheduleStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12=\n" +
 	"\tschedules\x18\x02 \x03(\v2\x1f.supercluster.v1.ScheduleStatusR\tschedules\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12'\n" +
-	"\x0fsystem_revision\x18\x04 \x01(\x04R\x0esystemRevision\"\xd5\x02\n" +
+	"\x0fsystem_revision\x18\x04 \x01(\x04R\x0esystemRevision\x12%\n" +
+	"\x0egroup_revision\x18\x05 \x01(\x04R\rgroupRevision\"\x8c\x03\n" +
 	"\x0eScheduleStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
@@ -430,7 +450,8 @@ const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"\bproblems\x18\b \x03(\tR\bproblems\x12'\n" +
 	"\x0fsystem_revision\x18\t \x01(\x04R\x0esystemRevision\x12\x1a\n" +
 	"\bwarnings\x18\n" +
-	" \x03(\tR\bwarnings2\x9e\x01\n" +
+	" \x03(\tR\bwarnings\x125\n" +
+	"\x05group\x18\v \x01(\v2\x1f.supercluster.v1.ScheduleStatusR\x05group2\x9e\x01\n" +
 	"\rBackupService\x12\x8c\x01\n" +
 	"\x12ListScheduleStatus\x12*.supercluster.v1.ListScheduleStatusRequest\x1a+.supercluster.v1.ListScheduleStatusResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/backup-statusB\xb4\x01\n" +
 	"\x13com.supercluster.v1B\vBackupProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
@@ -464,13 +485,14 @@ var file_supercluster_v1_backup_proto_depIdxs = []int32{
 	3, // 3: supercluster.v1.ListScheduleStatusResponse.schedules:type_name -> supercluster.v1.ScheduleStatus
 	6, // 4: supercluster.v1.ScheduleStatus.last_full:type_name -> google.protobuf.Timestamp
 	6, // 5: supercluster.v1.ScheduleStatus.covered_until:type_name -> google.protobuf.Timestamp
-	1, // 6: supercluster.v1.BackupService.ListScheduleStatus:input_type -> supercluster.v1.ListScheduleStatusRequest
-	2, // 7: supercluster.v1.BackupService.ListScheduleStatus:output_type -> supercluster.v1.ListScheduleStatusResponse
-	7, // [7:8] is the sub-list for method output_type
-	6, // [6:7] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	3, // 6: supercluster.v1.ScheduleStatus.group:type_name -> supercluster.v1.ScheduleStatus
+	1, // 7: supercluster.v1.BackupService.ListScheduleStatus:input_type -> supercluster.v1.ListScheduleStatusRequest
+	2, // 8: supercluster.v1.BackupService.ListScheduleStatus:output_type -> supercluster.v1.ListScheduleStatusResponse
+	8, // [8:9] is the sub-list for method output_type
+	7, // [7:8] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_backup_proto_init() }

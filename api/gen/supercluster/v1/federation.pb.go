@@ -139,7 +139,9 @@ func (ReachState) EnumDescriptor() ([]byte, []int) {
 }
 
 type GetFederationRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Returns the status of the group that this region hosts, instead of its own.
+	Group         bool `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -172,6 +174,13 @@ func (x *GetFederationRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use GetFederationRequest.ProtoReflect.Descriptor instead.
 func (*GetFederationRequest) Descriptor() ([]byte, []int) {
 	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *GetFederationRequest) GetGroup() bool {
+	if x != nil {
+		return x.Group
+	}
+	return false
 }
 
 type GetFederationResponse struct {
@@ -4196,7 +4205,9 @@ func (x *RenameRegionResponse) GetRegion() *Region {
 }
 
 type UnfenceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Lifts the fence of the restored group that this region hosts, instead of its own.
+	Group         bool `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4229,6 +4240,13 @@ func (x *UnfenceRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use UnfenceRequest.ProtoReflect.Descriptor instead.
 func (*UnfenceRequest) Descriptor() ([]byte, []int) {
 	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *UnfenceRequest) GetGroup() bool {
+	if x != nil {
+		return x.Group
+	}
+	return false
 }
 
 type UnfenceResponse struct {
@@ -5631,8 +5649,9 @@ var File_supercluster_v1_federation_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\n" +
-	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/shared_access.proto\x1a\x1esupercluster/v1/survival.proto\"\x16\n" +
-	"\x14GetFederationRequest\"\x82\x06\n" +
+	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/shared_access.proto\x1a\x1esupercluster/v1/survival.proto\",\n" +
+	"\x14GetFederationRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\bR\x05group\"\x82\x06\n" +
 	"\x15GetFederationResponse\x12/\n" +
 	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12 \n" +
@@ -5968,8 +5987,9 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x13RenameRegionRequest\x12>\n" +
 	"\x04name\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\"G\n" +
 	"\x14RenameRegionResponse\x12/\n" +
-	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\"\x10\n" +
-	"\x0eUnfenceRequest\"j\n" +
+	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\"&\n" +
+	"\x0eUnfenceRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\bR\x05group\"j\n" +
 	"\x0fUnfenceResponse\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x125\n" +
 	"\brecovery\x18\x02 \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\"\xba\x01\n" +

@@ -219,7 +219,9 @@ func (x *ListServersResponse) GetHttpAddresses() []string {
 type BackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Backs up this node's state without contacting a quorum. The backup may lack the latest writes.
-	Local         bool `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
+	Local bool `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
+	// Backs up the group that stores the surviving namespaces, instead of the region.
+	Group         bool `protobuf:"varint,2,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -257,6 +259,13 @@ func (*BackupRequest) Descriptor() ([]byte, []int) {
 func (x *BackupRequest) GetLocal() bool {
 	if x != nil {
 		return x.Local
+	}
+	return false
+}
+
+func (x *BackupRequest) GetGroup() bool {
+	if x != nil {
+		return x.Group
 	}
 	return false
 }
@@ -2176,9 +2185,10 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\x12ListServersRequest\"Y\n" +
 	"\x13ListServersResponse\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\tR\bregionId\x12%\n" +
-	"\x0ehttp_addresses\x18\x02 \x03(\tR\rhttpAddresses\"%\n" +
+	"\x0ehttp_addresses\x18\x02 \x03(\tR\rhttpAddresses\";\n" +
 	"\rBackupRequest\x12\x14\n" +
-	"\x05local\x18\x01 \x01(\bR\x05local\"$\n" +
+	"\x05local\x18\x01 \x01(\bR\x05local\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\bR\x05group\"$\n" +
 	"\x0eBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"\xed\a\n" +
 	"\x11GetStatusResponse\x12\x16\n" +

@@ -64,7 +64,11 @@ func (*GetReadinessRequest) Descriptor() ([]byte, []int) {
 type GetReadinessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The responding region, followed by its peers by name.
-	Regions       []*RegionReadiness `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"`
+	Regions []*RegionReadiness `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"`
+	// The group that stores the surviving namespaces. Absent if this region hosts none.
+	Group *GroupStatus `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	// The problems of that group.
+	Problems      []*FederationProblem `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -102,6 +106,20 @@ func (*GetReadinessResponse) Descriptor() ([]byte, []int) {
 func (x *GetReadinessResponse) GetRegions() []*RegionReadiness {
 	if x != nil {
 		return x.Regions
+	}
+	return nil
+}
+
+func (x *GetReadinessResponse) GetGroup() *GroupStatus {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+func (x *GetReadinessResponse) GetProblems() []*FederationProblem {
+	if x != nil {
+		return x.Problems
 	}
 	return nil
 }
@@ -319,10 +337,12 @@ var File_supercluster_v1_readiness_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_readiness_proto_rawDesc = "" +
 	"\n" +
-	"\x1fsupercluster/v1/readiness.proto\x12\x0fsupercluster.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\"\x15\n" +
-	"\x13GetReadinessRequest\"R\n" +
+	"\x1fsupercluster/v1/readiness.proto\x12\x0fsupercluster.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a supercluster/v1/federation.proto\x1a\x1esupercluster/v1/survival.proto\"\x15\n" +
+	"\x13GetReadinessRequest\"\xc6\x01\n" +
 	"\x14GetReadinessResponse\x12:\n" +
-	"\aregions\x18\x01 \x03(\v2 .supercluster.v1.RegionReadinessR\aregions\"\xec\x04\n" +
+	"\aregions\x18\x01 \x03(\v2 .supercluster.v1.RegionReadinessR\aregions\x122\n" +
+	"\x05group\x18\x02 \x01(\v2\x1c.supercluster.v1.GroupStatusR\x05group\x12>\n" +
+	"\bproblems\x18\x03 \x03(\v2\".supercluster.v1.FederationProblemR\bproblems\"\xec\x04\n" +
 	"\x0fRegionReadiness\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12\x14\n" +
@@ -367,26 +387,30 @@ var file_supercluster_v1_readiness_proto_goTypes = []any{
 	(*GetReadinessResponse)(nil), // 1: supercluster.v1.GetReadinessResponse
 	(*RegionReadiness)(nil),      // 2: supercluster.v1.RegionReadiness
 	(*RegionLoss)(nil),           // 3: supercluster.v1.RegionLoss
-	(*durationpb.Duration)(nil),  // 4: google.protobuf.Duration
+	(*GroupStatus)(nil),          // 4: supercluster.v1.GroupStatus
+	(*FederationProblem)(nil),    // 5: supercluster.v1.FederationProblem
+	(*durationpb.Duration)(nil),  // 6: google.protobuf.Duration
 }
 var file_supercluster_v1_readiness_proto_depIdxs = []int32{
 	2,  // 0: supercluster.v1.GetReadinessResponse.regions:type_name -> supercluster.v1.RegionReadiness
-	3,  // 1: supercluster.v1.RegionReadiness.homes:type_name -> supercluster.v1.RegionLoss
-	3,  // 2: supercluster.v1.RegionReadiness.namespaces:type_name -> supercluster.v1.RegionLoss
-	3,  // 3: supercluster.v1.RegionReadiness.secrets:type_name -> supercluster.v1.RegionLoss
-	3,  // 4: supercluster.v1.RegionReadiness.certificates:type_name -> supercluster.v1.RegionLoss
-	3,  // 5: supercluster.v1.RegionReadiness.tokens:type_name -> supercluster.v1.RegionLoss
-	3,  // 6: supercluster.v1.RegionReadiness.services:type_name -> supercluster.v1.RegionLoss
-	4,  // 7: supercluster.v1.RegionReadiness.backup_age:type_name -> google.protobuf.Duration
-	3,  // 8: supercluster.v1.RegionReadiness.keys:type_name -> supercluster.v1.RegionLoss
-	3,  // 9: supercluster.v1.RegionReadiness.other:type_name -> supercluster.v1.RegionLoss
-	0,  // 10: supercluster.v1.ReadinessService.GetReadiness:input_type -> supercluster.v1.GetReadinessRequest
-	1,  // 11: supercluster.v1.ReadinessService.GetReadiness:output_type -> supercluster.v1.GetReadinessResponse
-	11, // [11:12] is the sub-list for method output_type
-	10, // [10:11] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	4,  // 1: supercluster.v1.GetReadinessResponse.group:type_name -> supercluster.v1.GroupStatus
+	5,  // 2: supercluster.v1.GetReadinessResponse.problems:type_name -> supercluster.v1.FederationProblem
+	3,  // 3: supercluster.v1.RegionReadiness.homes:type_name -> supercluster.v1.RegionLoss
+	3,  // 4: supercluster.v1.RegionReadiness.namespaces:type_name -> supercluster.v1.RegionLoss
+	3,  // 5: supercluster.v1.RegionReadiness.secrets:type_name -> supercluster.v1.RegionLoss
+	3,  // 6: supercluster.v1.RegionReadiness.certificates:type_name -> supercluster.v1.RegionLoss
+	3,  // 7: supercluster.v1.RegionReadiness.tokens:type_name -> supercluster.v1.RegionLoss
+	3,  // 8: supercluster.v1.RegionReadiness.services:type_name -> supercluster.v1.RegionLoss
+	6,  // 9: supercluster.v1.RegionReadiness.backup_age:type_name -> google.protobuf.Duration
+	3,  // 10: supercluster.v1.RegionReadiness.keys:type_name -> supercluster.v1.RegionLoss
+	3,  // 11: supercluster.v1.RegionReadiness.other:type_name -> supercluster.v1.RegionLoss
+	0,  // 12: supercluster.v1.ReadinessService.GetReadiness:input_type -> supercluster.v1.GetReadinessRequest
+	1,  // 13: supercluster.v1.ReadinessService.GetReadiness:output_type -> supercluster.v1.GetReadinessResponse
+	13, // [13:14] is the sub-list for method output_type
+	12, // [12:13] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_readiness_proto_init() }
@@ -394,6 +418,8 @@ func file_supercluster_v1_readiness_proto_init() {
 	if File_supercluster_v1_readiness_proto != nil {
 		return
 	}
+	file_supercluster_v1_federation_proto_init()
+	file_supercluster_v1_survival_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
