@@ -90,6 +90,11 @@ type Config struct {
 	// the region notice that it was wiped. History may be nil unless Founder is set.
 	History func() string
 	Founder bool
+	// HostGroup makes a wiped region rejoin without an invitation, and reject keys while the group may store them. It requires
+	// History. PeersFile, which may be empty, is where this node keeps its peers outside the data directory. OldIdentity is
+	// set if the identity is too old to assume that a region without data is new.
+	HostGroup, OldIdentity bool
+	PeersFile              string
 	// SendOnce turns duplicates of small changes off. That halves their bytes, and a lost packet delays them by a round trip.
 	SendOnce bool
 	Tuning   Tuning
@@ -163,6 +168,7 @@ func New(cfg Config) (*Federation, error) {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the federation metrics")
 	}
 	f.gate, f.admission.Fates = f.newGate(), f.adopter
+	f.admission.Rejoiner, f.healer.SignsPeers, f.healer.Listed = f.gate, cfg.HostGroup, f.gate.Listed
 	l := cfg.Link
 	f.gate.Observe(&l)
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}

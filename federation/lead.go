@@ -52,6 +52,7 @@ func (f *Federation) term(ctx context.Context) error {
 	g.Go(func() error { return ended(ctx, f.uplinks.Lead(ctx)) })
 	g.Go(func() error { return ended(ctx, f.members.Lead(ctx)) })
 	g.Go(func() error { return ended(ctx, f.members.CopyPlacements(ctx)) })
+	g.Go(func() error { return f.returnPeerLists(ctx) })
 	g.Go(func() error { return ended(ctx, f.duties(ctx)) })
 	g.Go(func() error { return ended(ctx, f.reach.Lead(ctx)) })
 	return g.Wait()

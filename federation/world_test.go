@@ -135,8 +135,11 @@ type site struct {
 	feed    ed25519.PrivateKey
 	store   *twin
 	servers []*server
-	founder bool     // its nodes start as with --bootstrap
-	shared  []string // addresses of the region, when copies of it live
+	founder bool // its nodes start as with --bootstrap
+	// hosts makes its nodes start as with federation.host-group, with an old identity or a file for the peers.
+	hosts, old bool
+	peersFile  string
+	shared     []string // addresses of the region, when copies of it live
 }
 
 // server is one node of a region.
@@ -230,7 +233,7 @@ func (me *server) run() {
 	fed, err := New(Config{
 		Store: replica{s.store, me.node}, Node: me.node, Socket: socket, Tuning: w.tuning, Log: log, Forward: w.forward, Operator: w.operator,
 		Now:     func() time.Time { return s.store.now().Add(time.Duration(me.ahead.Load())) },
-		Founder: s.founder, History: s.history(),
+		Founder: s.founder, History: s.history(), HostGroup: s.hosts, OldIdentity: s.old, PeersFile: s.peersFile,
 		Addresses: s.addresses, AddressOf: s.addressOf, ProbeAddresses: s.addresses, Probe: me.probe, View: s.viewer(),
 		Identity: Identity{
 			RegionID: s.id, Name: s.name, TrustDomain: s.name + ".test", FeedKey: s.feed.Public().(ed25519.PublicKey),

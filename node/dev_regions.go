@@ -279,6 +279,10 @@ func (d *devRegions) federate(ctx context.Context) error {
 	for _, r := range d.all[1:] {
 		p := r.running()
 		doc, revision, err := p.Federation.Admin().StoredSelf()
+		phase, _ := p.Federation.Gate().Phase()
+		if hadPeers(r.config) && (revision == 0 || phase.Incomplete()) {
+			continue // it was wiped, and rejoins by itself
+		}
 		if err == nil && len(doc.GetSharedTenants()) == 0 {
 			err = joinDevRegion(ctx, first, p)
 		}

@@ -2,7 +2,10 @@ package node
 
 import (
 	"context"
+	"os"
+	"time"
 
+	"supercluster/internal/config"
 	"supercluster/internal/global/outdated"
 	"supercluster/region"
 	"supercluster/region/record"
@@ -32,6 +35,14 @@ func (r gatedRegion) Propose(ctx context.Context, op record.Op) (record.Result, 
 	return r.Region.Propose(ctx, op)
 }
 
+// AwaitKeys is called before a linearizable read of keys.
+func (r gatedRegion) AwaitKeys(ctx context.Context, tenant, namespace uint32) error {
+	if f := r.later.federation; f != nil {
+		return f.Gate().AwaitKeys(ctx, tenant, namespace)
+	}
+	return nil
+}
+
 // AwaitCheck is called by the store of secrets.
 func (r gatedRegion) AwaitCheck(ctx context.Context) error {
 	if f := r.later.federation; f != nil {
@@ -49,5 +60,18 @@ func (r gatedRegion) incomplete() bool {
 // founds reports whether this node is about to create a region without data. It must be called before the region runs.
 func (p *process) founds() bool {
 	id, err := region.StoredID(p.config.DataDir)
-	return p.bootstrap && !p.dev && err == nil && id == [16]byte{}
+	return (p.bootstrap && !p.dev || p.dev && hadPeers(p.config)) && err == nil && id == [16]byte{}
+}
+
+// peersFile is where a server that hosts the group keeps the list of its region's peers.
+func peersFile(c config.Server) string { return identityPaths(c.Identity).Region + ".peers" }
+
+func hadPeers(c config.Server) bool {
+	_, err := os.Stat(peersFile(c))
+	return c.Federation.HostGroup && err == nil
+}
+
+// hasOldIdentity reports whether the identity is too old to assume that a region without data is new.
+func (p *process) hasOldIdentity() bool {
+	return !p.dev && time.Since(p.identity.Created) > 24*time.Hour
 }

@@ -184,6 +184,9 @@ type snapshot struct {
 // region bounds the wait for that.
 func (k *Keys) pin(ctx context.Context, at place, local bool) (*snapshot, error) {
 	if !local {
+		if err := k.awaitRecovery(ctx, at); err != nil {
+			return nil, err
+		}
 		if _, err := k.cfg.Region.Linearize(ctx); err != nil {
 			return nil, err
 		}
@@ -197,6 +200,16 @@ func (k *Keys) pin(ctx context.Context, at place, local bool) (*snapshot, error)
 		return nil, err
 	}
 	return snap, nil
+}
+
+// awaitRecovery fails while a region that has lost data cannot tell whether its store has the keys of a namespace.
+func (k *Keys) awaitRecovery(ctx context.Context, at place) error {
+	if gate, ok := k.cfg.Region.(interface {
+		AwaitKeys(ctx context.Context, tenant, namespace uint32) error
+	}); ok {
+		return gate.AwaitKeys(ctx, at.tenant, at.namespace)
+	}
+	return nil
 }
 
 func pin(region Region, at place) (*snapshot, error) {

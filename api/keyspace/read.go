@@ -100,6 +100,9 @@ func (k *Keys) behind(r *Read) bool { return r != nil && r.Revision > 0 && r.Rev
 func (k *Keys) get(ctx context.Context, at place, r *Read, local bool) (Result, error) {
 	level := record.LevelLocal
 	if !local {
+		if err := k.awaitRecovery(ctx, at); err != nil {
+			return Result{}, err
+		}
 		level = record.LevelLinearizable
 	}
 	rec, found, fresh, err := k.cfg.Region.Get(ctx, at.key(r.From), 0, level)

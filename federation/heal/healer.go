@@ -30,6 +30,11 @@ const (
 
 // Healer restores the settings and records that this region has lost and that its peers still have.
 type Healer struct {
+	// SignsPeers makes the region publish a signed list of its peers. Listed returns the list by which it is rejoining,
+	// and may be nil. Both must be set before Heal is called.
+	SignsPeers bool
+	Listed     func(state.Reader) (*peering.PeerList, error)
+
 	here  *local.Region
 	peers *peering.Registry
 	links *imports.Uplinks

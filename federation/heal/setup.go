@@ -26,8 +26,9 @@ func (f *Healer) publishSetup(ctx context.Context) error {
 	if err == nil && setup != nil {
 		_, err = f.peers.ChangeSelf(ctx, record.Writer{Actor: "federation"}, func(doc *pb.Region) error {
 			setup.RevokedTokens, setup.ForgottenRevocations = doc.GetSetup().GetRevokedTokens(), doc.GetSetup().GetForgottenRevocations()
+			before := doc.GetSetup().GetSignedPeers()
 			doc.Setup = setup
-			return nil
+			return f.signPeers(setup, before)
 		})
 	}
 	done := true

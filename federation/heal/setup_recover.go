@@ -70,7 +70,7 @@ func (s *lostSetup) load() error {
 		for _, t := range all {
 			s.tenants[t.GetUid()] = t
 		}
-		if err := cmp.Or(err, s.findShared(r)); err != nil {
+		if err := cmp.Or(err, s.findShared(r), s.obeyList(r)); err != nil {
 			return err
 		}
 		s.local, err = readSetup(r)

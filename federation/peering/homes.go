@@ -126,6 +126,18 @@ func (g *Registry) Homes(tenant, namespace uint32, prefix string) []Home {
 // Federated reports whether a namespace is exchanged with other regions.
 func (g *Registry) Federated(tenant, namespace uint32) bool { return g.space(tenant, namespace) != nil }
 
+// StoredByGroup reports whether the home of a namespace is a group.
+func (g *Registry) StoredByGroup(tenant, namespace uint32) bool {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	s := g.spaces[spaceName{tenant, namespace}]
+	if s == nil || len(s.homes) == 0 {
+		return false
+	}
+	home := g.peers[s.homes[0]]
+	return home != nil && home.Doc.GetGroup() != nil
+}
+
 // Self returns the id of this region and its incarnation, which is 0 before the region has exchanged anything.
 func (g *Registry) Self() (region [16]byte, incarnation uint64) {
 	g.mu.RLock()

@@ -39,6 +39,8 @@ type Admission struct {
 	Apply func(ctx context.Context, doc *pb.Region, m *pb.JoinRequest) (*pb.Roster, error)
 	// Fates may be nil, and must be set like Apply.
 	Fates Fates
+	// Rejoiner may be nil, and must be set like Apply.
+	Rejoiner Rejoiner
 
 	here  *local.Region
 	peers *Registry
@@ -142,6 +144,8 @@ func (a *Admission) Join(ctx context.Context, c *link.Conn) error {
 		body, refused = a.welcome(ctx, c, call.Payload)
 	case err == nil && call.Method == rpc.Removed:
 		body, refused = a.answerRemoved(c.Peer().Region)
+	case err == nil && call.Method == rpc.Rejoin:
+		body, refused = a.answerRejoin(ctx, c, call.Payload)
 	default:
 		return fault.New(fault.Denied, "a region that is not a peer can only request to join")
 	}

@@ -48,8 +48,8 @@ func removalKey(peer [16]byte) record.Key {
 // A peer that has removed this region rejects its certificate, and so does one that has lost its data. Only the first
 // has a record of the removal.
 
-// askRemovedWithin allows for a handshake and a call over a slow link.
-const askRemovedWithin = 3 * time.Second
+// untrustedWithin allows for a handshake and a call over a slow link.
+const untrustedWithin = 3 * time.Second
 
 // The responses to rpc.Removed. It is empty for a region that was not removed.
 const (
@@ -60,35 +60,41 @@ const (
 // WasReplacedBy reports whether a peer has removed this region while it was lost, or after its retirement. Any other
 // removal leaves a working region. Each turn asks another of the peer's servers.
 func (a *Admission) WasReplacedBy(ctx context.Context, p *Peer, turn int) bool {
-	addresses := p.Doc.GetAddresses()
-	if len(addresses) == 0 {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, askRemovedWithin)
-	defer cancel()
-	c, err := a.dial(ctx, p.ID, addresses[turn%len(addresses)])
-	if err != nil {
-		return false
-	}
-	defer c.Close(nil)
-	if who, err := a.here.Identity.Claimed(c.TLS(), p.Doc.GetCaCertificates()); err != nil || who.Region != p.ID {
-		return false
-	}
-	s, err := c.Open(ctx, link.ClassCalls)
-	if err != nil {
-		return false
-	}
-	defer s.Close()
-	answer, _, err := rpc.Once(ctx, s, rpc.Removed, nil)
-	if err != nil || answer.Err != nil || len(answer.Body) == 0 {
+	answer, responded := a.callUntrusted(ctx, p, turn, rpc.Removed, nil)
+	if !responded || answer.Err != nil || len(answer.Body) == 0 {
 		return false
 	}
 	retired := false
-	err = a.here.Read(func(r state.Reader) (err error) {
+	err := a.here.Read(func(r state.Reader) (err error) {
 		_, retired, err = state.Get(r, RetirementKey(p.ID), 0)
 		return err
 	})
 	return answer.Body[0] == alsoReplaced || retired && err == nil
+}
+
+// callUntrusted makes one call to a peer that may not trust this region.
+func (a *Admission) callUntrusted(ctx context.Context, p *Peer, turn int, method rpc.Method, payload []byte) (rpc.Answer, bool) {
+	addresses := p.Doc.GetAddresses()
+	if len(addresses) == 0 {
+		return rpc.Answer{}, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, untrustedWithin)
+	defer cancel()
+	c, err := a.dial(ctx, p.ID, addresses[turn%len(addresses)])
+	if err != nil {
+		return rpc.Answer{}, false
+	}
+	defer c.Close(nil)
+	if who, err := a.here.Identity.Claimed(c.TLS(), p.Doc.GetCaCertificates()); err != nil || who.Region != p.ID {
+		return rpc.Answer{}, false
+	}
+	s, err := c.Open(ctx, link.ClassCalls)
+	if err != nil {
+		return rpc.Answer{}, false
+	}
+	defer s.Close()
+	answer, _, err := rpc.Once(ctx, s, method, payload)
+	return answer, err == nil
 }
 
 // answerRemoved serves rpc.Removed. The CA of a removed region was deleted with it, so the caller is not

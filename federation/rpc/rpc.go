@@ -46,6 +46,7 @@ const (
 	Removed Method = 33 // report whether the answering region has removed the caller, which need not be a peer
 
 	Survival Method = 40 // check, hold or report on a namespace that a group stores
+	Rejoin   Method = 41 // return its signed list of peers to a region that may have lost its data
 )
 
 // Message types on a stream of calls.

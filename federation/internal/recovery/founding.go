@@ -26,13 +26,19 @@ const (
 	editWithin   = 5 * time.Second
 )
 
-// founding is the stored state of a region that may have existed before. It is zero once that is settled.
+// founding is the stored state of a region that may have existed before.
 type founding struct {
 	// History keeps the record from applying to a restored copy.
 	History string `json:"history,omitempty"`
 	Empty   bool   `json:"empty,omitempty"`
 	// Clients are the hashes of the clients that the region has served.
 	Clients []uint64 `json:"clients,omitempty"`
+	testimony
+
+	// These outlast the probation. Unproven is set if the region started empty with an old identity, and Accepted once an
+	// operator has chosen to continue without the former peers.
+	Unproven bool `json:"unproven,omitempty"`
+	Accepted bool `json:"accepted,omitempty"`
 }
 
 func (f *founding) open() bool { return f.History != "" }
@@ -105,7 +111,7 @@ func (g *Gate) found(ctx context.Context) error {
 		return nil
 	}
 	return g.edit(ctx, func(f *founding, exists bool) bool {
-		f.History = g.cfg.History()
+		f.History, f.Unproven = g.cfg.History(), g.cfg.HostGroup && g.cfg.OldIdentity
 		return !exists
 	})
 }
@@ -113,7 +119,7 @@ func (g *Gate) found(ctx context.Context) error {
 // settle ends the probation.
 func settle(f *founding, _ bool) bool {
 	open := f.open()
-	*f = founding{}
+	*f = founding{Unproven: f.Unproven, Accepted: f.Accepted}
 	return open
 }
 

@@ -48,6 +48,14 @@ type Config struct {
 	CanCommit func() bool
 	// SecretsFollowed reports whether the secrets have followed the takeovers that were known at a system revision.
 	SecretsFollowed func(revision uint64) bool
+	// HostGroup makes a wiped region rejoin by itself, and guards the keys. The fields below apply only with it.
+	HostGroup bool
+	// PeersFile is where the node keeps the signed list of peers. It may be empty.
+	PeersFile string
+	// OldIdentity is set if the identity is too old to assume that a region without data is new.
+	OldIdentity bool
+	// KnowsNamespaces reports whether a healing has recovered which namespaces are federated.
+	KnowsNamespaces func(state.Reader) (bool, error)
 }
 
 // Gate implements outdated.Gate for one node.
@@ -65,9 +73,12 @@ type Gate struct {
 	started    atomic.Pointer[record.Positions]
 	followed   atomic.Uint64
 	unverified atomic.Bool // the opposite of confirmed
+	keysOpen   atomic.Bool // nothing suggests that the region lacks a placement
 
 	// warned is set once Run has logged that an unknown region connects.
 	warned bool
+	// lastKept is the list of peers that Run has last tried to write.
+	lastKept []byte
 	// began is when loaded was closed, and unusedAt when Run last saw the region without data.
 	began, unusedAt time.Time
 
@@ -130,8 +141,7 @@ func (g *Gate) Run(ctx context.Context) error {
 		}
 	}
 	g.present.Store(time.Now().UnixNano())
-	g.refresh()
-	g.began, g.unusedAt = time.Now(), time.Now()
+	g.update(func() { g.began, g.unusedAt = time.Now(), time.Now() })
 	close(g.loaded)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -144,6 +154,8 @@ func (g *Gate) Run(ctx context.Context) error {
 	for {
 		g.check(ctx)
 		g.review(ctx)
+		g.logFailure(g.rejoin(ctx))
+		g.keepList()
 		if !lifecycle.Await(ctx, g.wake) {
 			return nil
 		}
@@ -156,7 +168,10 @@ func (g *Gate) load(ctx context.Context) error {
 		return err
 	}
 	g.started.Store(&at)
-	return g.found(ctx)
+	if err := g.found(ctx); err != nil {
+		return err
+	}
+	return g.recallList(ctx)
 }
 
 // facts is what the store says about the region.
@@ -214,6 +229,7 @@ func (g *Gate) refresh() (pending bool) {
 	}
 	g.contradicted = g.contradicted && !g.confirmed
 	g.unverified.Store(!g.confirmed)
+	g.keysOpen.Store(!g.began.IsZero() && g.checked > 0 && !f.fenced && !g.behind && !f.mayBeWiped() && !g.awaitsWitnesses(f))
 	g.publish(g.phaseOf(f, led || !g.absent()))
 	if led { // only now, because AwaitPeers reads the phase after this time
 		g.present.Store(time.Now().UnixNano())

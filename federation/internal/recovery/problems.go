@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/global/outdated"
@@ -14,7 +15,11 @@ const (
 	emptySummary = "this region started empty, but peers or clients know it from before, so running clients keep their state" + remedy
 	// dialedSummary is for a region whose probation is over, whose dialer is unproven, or whose backup predates its first peer.
 	dialedSummary = "this region has no peers, but another region connects to it as a peer, so it may have lost its data" + remedy
-	inviteCommand = "supercluster region peer invite --server PEER"
+	// unprovenSummary is for a region that hosts the group.
+	unprovenSummary = "this region started empty with an identity that is more than a day old, so it may have lost its data, and " +
+		"rejects keys and leases; wait for its former peers or, if it is new, join a federation or run `supercluster region unfence`"
+	unfenceCommand = "supercluster region unfence"
+	inviteCommand  = "supercluster region peer invite --server PEER"
 
 	unconfirmedSummary = "this region may have started from old data: running clients have other data and keep it, and no peer " +
 		"has responded; repair the links, or accept this region's data with `supercluster region unfence`"
@@ -28,8 +33,13 @@ func (g *Gate) Problems(r state.Reader) ([]*pb.FederationProblem, error) {
 	defer g.mu.Unlock()
 	switch {
 	case err != nil || f.fenced || g.behind:
+	case f.founding.Empty && g.cfg.HostGroup && !f.peered && len(f.founding.List) > 0:
+		summary := strings.TrimSuffix(emptySummary+"; "+g.awaited(&f.founding.testimony), "; ")
+		return []*pb.FederationProblem{{Code: outdated.ProblemEmpty, Summary: summary, Command: inviteCommand}}, nil
 	case f.founding.Empty:
 		return []*pb.FederationProblem{{Code: outdated.ProblemEmpty, Summary: emptySummary, Command: inviteCommand}}, nil
+	case g.cfg.HostGroup && f.mayBeWiped():
+		return []*pb.FederationProblem{{Code: outdated.ProblemEmpty, Summary: unprovenSummary, Command: unfenceCommand}}, nil
 	case !f.peered && g.wasDialed():
 		return []*pb.FederationProblem{{Code: outdated.ProblemEmpty, Summary: dialedSummary, Command: inviteCommand}}, nil
 	case g.contradicted && !g.confirmed:
@@ -43,9 +53,12 @@ func (g *Gate) Accept(ctx context.Context) (bool, error) {
 	switch f, err := g.read(); {
 	case err != nil || f.fenced:
 		return false, err
-	case f.founding.Empty || !f.peered && g.wasDialed():
+	case f.mayBeWiped() || !f.peered && g.wasDialed():
 		g.dialed.Store(0)
-		return true, g.edit(ctx, settle)
+		return true, g.edit(ctx, func(f *founding, _ bool) bool {
+			*f = founding{Accepted: true}
+			return g.cfg.History != nil
+		})
 	case g.is(outdated.Unconfirmed):
 		return true, g.announce(ctx, accepted)
 	}

@@ -12,8 +12,13 @@ import (
 )
 
 // AwaitPeers delays a client's write to federated records while the region may have missed a takeover of them. If the
-// region learns of one, its store then rejects the write.
+// region learns of one, its store then rejects the write. For keys and leases, it calls AwaitKeys.
 func (g *Gate) AwaitPeers(ctx context.Context, op record.Op) error {
+	if tenant, namespace, found := keysOf(&op); found {
+		if err := g.AwaitKeys(ctx, tenant, namespace); err != nil {
+			return err
+		}
+	}
 	if op.Txn == nil || op.Txn.Shard != record.ShardData || !g.absent() && g.is(outdated.Current) {
 		return nil
 	}

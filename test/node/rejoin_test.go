@@ -1,0 +1,189 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/config"
+	"supercluster/internal/protocol/devmode"
+	"supercluster/internal/testutil/need"
+	"supercluster/internal/testutil/testdev"
+	"supercluster/internal/testutil/wait"
+	"supercluster/node"
+)
+
+// wipeDevRegion deletes all that a region of dev has, except its identity.
+func wipeDevRegion(t *testing.T, dir string) {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		if err == nil && entry.Name() != "identity" {
+			err = os.RemoveAll(filepath.Join(dir, entry.Name()))
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// awaitPeerLists waits until each region has the newest list of all its peers, and its own in a file.
+func awaitPeerLists(t *testing.T, d *testdev.Regions) {
+	t.Helper()
+	wait.For(t, time.Minute, "the lists of peers", func() bool {
+		for _, r := range d.All {
+			peers, _ := r.Running().Federation.Admin().Peers()
+			for _, other := range d.All {
+				files, _ := filepath.Glob(filepath.Join(other.Config.Identity.Dir, "*.peers"))
+				if len(files) != 1 {
+					return false
+				}
+				kept, _ := os.ReadFile(files[0])
+				found := other == r
+				for _, p := range peers {
+					setup := p.GetRegion().GetSetup()
+					found = found || len(setup.GetPeers()) == len(peers) && bytes.Equal(setup.GetSignedPeers(), kept)
+				}
+				if !found {
+					return false
+				}
+			}
+		}
+		return true
+	})
+}
+
+// usesKeys returns the status codes of a write, a grant and a linearizable read.
+func (s secretSite) usesKeys() string {
+	kv, leases := pb.NewKVServiceClient(s.conn), pb.NewLeaseServiceClient(s.conn)
+	_, put := kv.PutKey(s.ctx, &pb.PutKeyRequest{Put: &pb.KeyPut{Key: []byte("leader")}})
+	_, grant := leases.GrantLease(s.ctx, &pb.GrantLeaseRequest{Ttl: durationpb.New(time.Minute)})
+	linearizable := &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE}
+	_, get := kv.GetKey(s.ctx, &pb.GetKeyRequest{Key: []byte("leader"), Read: linearizable})
+	_, list := kv.ListKeys(s.ctx, &pb.ListKeysRequest{Read: linearizable})
+	return fmt.Sprint(status.Code(put), status.Code(grant), status.Code(get), status.Code(list))
+}
+
+func allCodes(c codes.Code) string { return fmt.Sprint(c, c, c, c) }
+
+func configValue(ctx context.Context, c pb.ConfigServiceClient, name string) string {
+	r, err := c.GetConfig(ctx, &pb.GetConfigRequest{Name: name})
+	return fmt.Sprint(r, err)
+}
+
+func TestRejoin_WipedHome(t *testing.T) {
+	dc1, dc2, dc3 := startSecretSites(t)
+	home, other := regionClient{config: pb.NewConfigServiceClient(dc1.conn)}, pb.NewConfigServiceClient(dc2.conn)
+	_, err := home.put(dc1.ctx, "app/a", `"before the wipe"`, "")
+	dc1.must(err)
+	dc2.until("before the wipe", func() string { return configValue(dc2.ctx, other, "app/a") })
+	awaitPeerLists(t, dc1.all)
+
+	dc2.Stop()
+	dc3.Stop()
+	dc1.restart(func() { wipeDevRegion(t, dc1.Config.DataDir) })
+	if got := dc1.usesKeys(); got != allCodes(codes.Unavailable) {
+		t.Fatalf("without any peer, keys and leases returned %s", got)
+	}
+	dc2.must(dc2.Start(dc2.ctx))
+	dc3.must(dc3.Start(dc3.ctx))
+	began := time.Now()
+	dc1.until(allCodes(codes.OK), dc1.usesKeys)
+	t.Logf("rejoined after %v", time.Since(began))
+	dc1.until("before the wipe", func() string { return configValue(dc1.ctx, home.config, "app/a") })
+	_, err = home.put(dc1.ctx, "app/a", `"after the wipe"`, "")
+	dc1.must(err)
+	dc2.until("after the wipe", func() string { return configValue(dc2.ctx, other, "app/a") })
+
+	// The peers are running this time.
+	awaitPeerLists(t, dc1.all)
+	dc3.restart(func() { wipeDevRegion(t, dc3.Config.DataDir) })
+	began = time.Now()
+	dc3.until(allCodes(codes.OK), dc3.usesKeys)
+	t.Logf("rejoined after %v", time.Since(began))
+	dc3.until("after the wipe", func() string { return configValue(dc3.ctx, pb.NewConfigServiceClient(dc3.conn), "app/a") })
+}
+
+func TestRejoin_DevStartsWithAWipedRegion(t *testing.T) {
+	need.Server(t)
+	dir := t.TempDir()
+	flags := map[string][]string{"data-dir": {dir}}
+	var offset int
+	t.Run("before", func(t *testing.T) {
+		d, clients := startRegions(t, 2, flags)
+		if _, err := clients[0].put(t.Context(), "app/a", `"kept"`, ""); err != nil {
+			t.Fatal(err)
+		}
+		awaitPeerLists(t, d)
+		offset = devmode.Port(d.All[0].Config.Listen.GRPC) - devmode.Port(config.Default().Listen.GRPC)
+	})
+	wipeDevRegion(t, filepath.Join(dir, "dc2"))
+	dev, err := node.NewDev(node.DevOptions{Flags: flags, PortOffset: offset, Federated: true, Regions: 2, Logs: t.Output()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dev.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err = dev.Run(ctx, func() {
+		defer cancel()
+		conn, err := grpc.NewClient(dev.Internals().All[1].Config.Listen.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		wait.For(t, time.Minute, "the imported entry", func() bool {
+			return strings.Contains(configValue(ctx, pb.NewConfigServiceClient(conn), "app/a"), "kept")
+		})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRejoin_MemberOfAGroup(t *testing.T) {
+	d, all := startGroupRegions(t, 3)
+	all[0].do(enableSurvival)
+	all[0].do("config put placed kept")
+	for _, n := range []int{0, 2} {
+		wiped, other := all[n], all[1]
+		name := wiped.Config.Region
+		for _, r := range all {
+			r.awaitGroup()
+		}
+		awaitPeerLists(t, d)
+		wiped.do("kv put from/%s kept", name)
+		if err := d.Kill(name); err != nil {
+			t.Fatal(err)
+		}
+		wipeDevRegion(t, wiped.Config.DataDir)
+		other.succeeds("kv put without/" + name + " kept")
+		if err := wiped.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		wiped.succeeds("kv put first/" + name + " shared")
+		t.Logf("%s accepted a write after %v", name, time.Since(began))
+		got := other.do("kv get first/%s", name) + wiped.do("kv get from/%s", name) + wiped.do("kv get without/%s", name)
+		if strings.Join(strings.Fields(got), "") != "sharedkeptkept" {
+			t.Errorf("after the wipe of %s, the keys are %q", name, got)
+		}
+		wiped.shows("config get placed", "kept")
+		wiped.succeeds("config put after/" + name + " placed")
+	}
+	for _, r := range all {
+		r.awaitGroup()
+	}
+}
