@@ -24,7 +24,8 @@ func (a *API) addKeys(cfg Config, plan txn.Catalog) error {
 	}
 	keys := kv.EndpointsWithListPolicy(cfg.Keys, func(ns registry.NamespaceKey) bool { return acl.HasKeyListPolicy(cfg.Logins, ns) })
 	regional := slices.Concat(keys, sessions.Endpoints(), txn.Endpoints(txn.Config{Core: cfg.Core, Keys: cfg.Keys, Catalog: plan}))
-	for _, e := range append(endpoint.Forwarded(regional), event.Endpoints(event.Config{Keys: cfg.Keys, Views: cfg.Views, Node: cfg.Node})...) {
+	events := event.Endpoints(event.Config{Keys: cfg.Keys, Views: cfg.Views, Node: cfg.Node})
+	for _, e := range append(endpoint.Forwarded(regional), events...) {
 		e.Freshness = func(r *endpoint.Request) (bool, time.Duration) { return freshness(kv.Space(cfg.Keys, r)) }
 		a.endpoints = append(a.endpoints, e)
 	}

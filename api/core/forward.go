@@ -90,7 +90,7 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	switch {
 	case c.Forwarded():
 		return nil, notHome(&p, home, placementsDiffer)
-	case f.lockedElsewhere(&p, home) && len(p.names()) > 0:
+	case f.lockedElsewhere(&p, home):
 		return nil, errFenced(home)
 	case p.write != nil && !p.staged && (!home.Known || c.stays(ctx)):
 		return nil, nil // the region refuses it, unless it is what stands in the way of the home's record

@@ -1,8 +1,14 @@
 package core
 
 import (
+	"encoding/hex"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/access"
 )
 
 // This file decides which namespaces are stored by a group, whose replicas run in several regions.
@@ -35,20 +41,38 @@ func (r *Reads) HomeIsGroup(tenant, namespace uint32) (bool, error) {
 }
 
 // isGroup reports whether a home is another region, and a group.
-func isGroup(v *registry.View, home federation.Home) bool {
-	if home.Here {
-		return false
-	}
+func isGroup(v *registry.View, home federation.Home) bool { return groupOf(v, home) != nil }
+
+func groupOf(v *registry.View, home federation.Home) *pb.Group {
 	for r := range v.Regions() {
-		if r.ID == home.Region {
-			return r.Region.GetGroup() != nil
+		if r.ID == home.Region && !home.Here {
+			return r.Region.GetGroup()
 		}
 	}
-	return false
+	return nil
 }
 
-// lockedElsewhere reports whether a transaction checks a lock that is not stored in the home of its entries. A group
-// stores both.
+// lockedElsewhere reports whether a transaction checks a lock that is not stored in the home of its entries. For its
+// members, a group stores both.
 func (f *Forwards) lockedElsewhere(p *placed, home federation.Home) bool {
-	return p.fenced() && !isGroup(f.cfg.Views.View(), home)
+	if !p.fenced() {
+		return false
+	}
+	v := f.cfg.Views.View()
+	self, _ := v.RegionAt(record.ScopeRegion)
+	return !slices.Contains(groupOf(v, home).GetMembers(), hex.EncodeToString(self.ID[:]))
+}
+
+// DecideTxn authorizes a config transaction. A group leaves its locks to the member that has forwarded it, which serves
+// the group's keys and has decided on them.
+func (c *Caller) DecideTxn(v *registry.View, req *pb.TxnRequest) error {
+	all := TxnRequests(req)
+	self, _ := v.RegionAt(record.ScopeRegion)
+	isMember := func(s *pb.Subject) bool {
+		return slices.Contains(self.Region.GetGroup().GetMembers(), s.GetRegion().GetName())
+	}
+	if c.Forwarded() && slices.ContainsFunc(c.Principal.Identity.GetSubjects(), isMember) {
+		all = slices.DeleteFunc(all, func(r access.Request) bool { return r.Kind == access.KindKV })
+	}
+	return c.DecideAll(all)
 }

@@ -127,7 +127,7 @@ func placedRead(msg any) (placed, bool) {
 // authorize decides a request as its handler does, for a call that another region may answer.
 func (p *placed) authorize(c *Caller, v *registry.View) error {
 	if p.txn != nil {
-		return c.DecideAll(TxnRequests(p.txn))
+		return c.DecideTxn(v, p.txn)
 	}
 	for i, x := range p.items {
 		if err := MayWrite(c, v, x); err != nil {

@@ -159,7 +159,7 @@ func (s maintenanceService) MoveLeader(ctx context.Context, req *etcdserverpb.Mo
 		return nil, err
 	}
 	if s.api.space(ctx).InGroup() {
-		return nil, fault.New(fault.Unsupported, "the namespace survives the loss of its region: choose its leader with `supercluster namespace move`")
+		return nil, fault.New(fault.Unsupported, "a group stores the namespace: choose its leader with `supercluster namespace move`")
 	}
 	switch self, leader, _ := s.api.cfg.Region.Leadership(); {
 	case self != leader:

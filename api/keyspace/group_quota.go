@@ -39,7 +39,8 @@ func (s Space) shareQuota(ctx context.Context) error {
 	if !known {
 		return nil
 	}
-	if err := s.keys.putMemberQuota(ctx, memberQuotaKey(tenant.GetId(), hex.EncodeToString(self.ID[:])), quotaIn(host, s.name.Tenant)); err != nil {
+	key := memberQuotaKey(tenant.GetId(), hex.EncodeToString(self.ID[:]))
+	if err := s.keys.putMemberQuota(ctx, key, quotaIn(host, s.name.Tenant)); err != nil {
 		return err
 	}
 	lowest, err := s.keys.lowestQuota(group, tenant.GetId())

@@ -47,7 +47,8 @@ func startNodes(t *testing.T, n int) []*node {
 	var nodes []*node
 	for _, started := range testnode.StartRegion(t, region.Config{}, n) {
 		h := &hooked{started.Region, started.Region.Propose}
-		c := must(core.New(core.Config{Region: h, Views: started.Views, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Limits: core.Limits{Watches: testWatches, ReadTimeout: time.Minute}}))
+		limits := core.Limits{Watches: testWatches, ReadTimeout: time.Minute}
+		c := must(core.New(core.Config{Region: h, Views: started.Views, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Limits: limits}))
 		keys := New(Config{Core: c, Region: h})
 		nodes = append(nodes, &node{Keys: keys, name: started.Name, region: h, all: keys.Space(&core.Caller{Principal: access.Principal{Name: "dev", Role: access.RoleDev}}, "", "")})
 	}

@@ -105,7 +105,8 @@ const (
 )
 
 // ErrMixed rejects a transaction whose keys and other records are in different stores.
-var ErrMixed error = fault.New(fault.Invalid, "the namespace survives the loss of its region, so a transaction cannot combine keys with the catalog").
+var ErrMixed error = fault.New(fault.Invalid,
+	"the namespace survives the loss of its region, so a transaction cannot combine keys with the catalog").
 	WithHint("send the operations on keys in a separate transaction")
 
 // Sequence authorizes and runs a sequence.

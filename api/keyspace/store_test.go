@@ -45,7 +45,8 @@ func (n *node) space() Space { return n.Space(n.all.caller, "", "") }
 // hold holds or releases the default namespace, and waits for the view.
 func (n *node) hold(t *testing.T, release bool) {
 	t.Helper()
-	must(n.region.Propose(t.Context(), record.Op{Type: record.OpHold, Hold: &record.Hold{Tenant: 1, Namespace: 1, Epoch: 1, Release: release}}))
+	hold := &record.Hold{Tenant: 1, Namespace: 1, Epoch: 1, Release: release}
+	must(n.region.Propose(t.Context(), record.Op{Type: record.OpHold, Hold: hold}))
 	if err := n.cfg.Core.Reads.CatchUp(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -56,14 +57,16 @@ func TestRoute_FollowsTheHold(t *testing.T) {
 	ctx, write := within(t), &Txn{Then: []Op{put("a", "1")}}
 	host.hold(t, false)
 	written := must(host.space().Txn(ctx, write, nil, false))
-	if got := must(replica.all.Read(ctx, &Read{Span: One("a")}, false)); len(got.Records) != 1 || got.Records[0].ModifyRevision != written.Revision {
+	got := must(replica.all.Read(ctx, &Read{Span: One("a")}, false))
+	if len(got.Records) != 1 || got.Records[0].ModifyRevision != written.Revision {
 		t.Errorf("the group has %+v after a write at revision %d", got.Records, written.Revision)
 	}
 	group.replica.Store(nil)
 	if _, err := host.space().Txn(ctx, write, nil, false); !errors.Is(err, errEnabling) {
 		t.Errorf("a write without a replica returned %v", err)
 	}
-	if _, err := host.Space(&core.Caller{}, "", "").Txn(ctx, write, nil, false); !fault.Is(err, fault.Denied) && !fault.Is(err, fault.Unauthenticated) {
+	_, err := host.Space(&core.Caller{}, "", "").Txn(ctx, write, nil, false)
+	if !fault.Is(err, fault.Denied) && !fault.Is(err, fault.Unauthenticated) {
 		t.Errorf("an anonymous write returned %v", err)
 	}
 	host.cfg.Group = nil
@@ -175,7 +178,8 @@ func TestRoute_HostCountsWatches(t *testing.T) {
 
 func TestRoute_OtherNamespacesAllocateNothing(t *testing.T) {
 	host, _, _ := startHost(t)
-	must(host.region.Propose(t.Context(), record.Op{Type: record.OpCreateNamespace, Tenancy: &record.Tenancy{Tenant: "default", Namespace: "other"}}))
+	other := &record.Tenancy{Tenant: "default", Namespace: "other"}
+	must(host.region.Propose(t.Context(), record.Op{Type: record.OpCreateNamespace, Tenancy: other}))
 	host.hold(t, false)
 	if n := testing.AllocsPerRun(1000, func() { host.Space(host.all.caller, "", "other") }); n != 0 {
 		t.Errorf("selecting the store allocates %v times", n)

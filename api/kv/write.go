@@ -133,7 +133,8 @@ func (s *KeyService) TxnKeys(ctx context.Context, req *pb.TxnKeysRequest) (*pb.T
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.TxnKeysResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate), Succeeded: result.Succeeded, Results: resultsOf(result.Results)}
+	header := s.writeHeader(req, result.Revision, result.Duplicate)
+	resp := &pb.TxnKeysResponse{Header: header, Succeeded: result.Succeeded, Results: resultsOf(result.Results)}
 	switch {
 	case proto.Size(resp) <= maxResponse:
 		return resp, nil

@@ -171,7 +171,7 @@ func (s configService) RollbackConfig(ctx context.Context, req *pb.RollbackConfi
 
 func (s configService) Txn(ctx context.Context, req *pb.TxnRequest) (*pb.TxnResponse, error) {
 	c := core.CallFrom(ctx)
-	if err := c.DecideAll(core.TxnRequests(req)); err != nil {
+	if err := c.DecideTxn(s.api.cfg.Views.View(), req); err != nil {
 		return nil, err
 	}
 	dropped := [2][]string{s.droppedFormats(ctx, req, req.GetThen()), s.droppedFormats(ctx, req, req.GetElse())}

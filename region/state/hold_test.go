@@ -124,7 +124,8 @@ func TestHold_BarredRecords(t *testing.T) {
 				t.Fatal(err)
 			}
 			w := holdWorld(t)
-			put, remove := keyTxn(record.TxnOp{Type: record.TxnPut, Key: c.key, Value: value}), keyTxn(record.TxnOp{Type: record.TxnDelete, Key: c.key})
+			put := keyTxn(record.TxnOp{Type: record.TxnPut, Key: c.key, Value: value})
+			remove := keyTxn(record.TxnOp{Type: record.TxnDelete, Key: c.key})
 			put.Txn.Shard, remove.Txn.Shard = c.key.Shard, c.key.Shard
 			if c.namespace == 0 {
 				w.take(t, put, holdOp(1, 1, false), holdOp(2, 1, false), put)

@@ -34,7 +34,7 @@ func checkForGroup(ttl time.Duration, holdsChecks bool) error {
 	const prefix = "The namespace survives the loss of its region, so "
 	switch {
 	case ttl == 0:
-		return endpoint.Errorf(http.StatusBadRequest, prefix+"a session needs a TTL: without one, it would keep its locks after its region is lost")
+		return endpoint.Errorf(http.StatusBadRequest, prefix+"a session needs a TTL: its locks would outlast a lost region")
 	case holdsChecks:
 		return endpoint.Errorf(http.StatusBadRequest, prefix+"a session cannot have checks of the type session")
 	}

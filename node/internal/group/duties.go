@@ -187,16 +187,7 @@ func (c *change) open(ctx context.Context, revision uint64) error {
 	if err != nil || epoch >= c.ID {
 		return cmp.Or(err, error(errChanged))
 	}
-	revision = max(revision, c.store.Freshness().Positions.Data) + 1
-	advance := &record.Advance{Revision: revision, Writer: writer(c.Principal)}
-	if _, err := c.store.Propose(ctx, record.Op{Type: record.OpAdvance, Advance: advance}); err != nil {
-		return err
-	}
-	compact := &record.CompactKeys{Tenant: c.space.Tenant, Namespace: c.space.Namespace, Revision: revision}
-	if _, err := c.store.Propose(ctx, record.Op{Type: record.OpCompactKeys, CompactKeys: compact}); err != nil || epoch == 0 {
-		return err
-	}
-	return release(ctx, c.store, record.Hold{Tenant: c.space.Tenant, Namespace: c.space.Namespace, Epoch: epoch})
+	return overtake(ctx, c.store, record.Hold{Tenant: c.space.Tenant, Namespace: c.space.Namespace, Epoch: epoch}, revision, c.Principal)
 }
 
 // disable gives the namespace back to a region. The regions then release their holds by themselves.

@@ -29,7 +29,7 @@ type question struct {
 
 // report is the answer to a question.
 type report struct {
-	// Revision is the data revision of a region.
+	// Revision is the data revision of a region or a group.
 	Revision uint64 `json:"revision,omitempty"`
 	// Obstacle says why a region cannot hold the namespace.
 	Obstacle string `json:"obstacle,omitempty"`
@@ -155,8 +155,20 @@ func holdsIn(store *region.Region) (all []record.Hold, err error) {
 	return all, err
 }
 
-func release(ctx context.Context, store *region.Region, hold record.Hold) error {
-	hold.Release, hold.Writer = true, writer("federation")
+// overtake makes a store serve the keys of a namespace, whose former store has reached a revision. Fencing tokens keep
+// increasing, and watches from the former store are told that their revision is compacted. It then releases the hold,
+// unless its epoch is 0.
+func overtake(ctx context.Context, store *region.Region, hold record.Hold, revision uint64, actor string) error {
+	revision = max(revision, store.Freshness().Positions.Data) + 2 // a watch resumes at the revision after its last one
+	advance := &record.Advance{Revision: revision, Writer: writer(actor)}
+	if _, err := store.Propose(ctx, record.Op{Type: record.OpAdvance, Advance: advance}); err != nil {
+		return err
+	}
+	compact := &record.CompactKeys{Tenant: hold.Tenant, Namespace: hold.Namespace, Revision: revision}
+	if _, err := store.Propose(ctx, record.Op{Type: record.OpCompactKeys, CompactKeys: compact}); err != nil || hold.Epoch == 0 {
+		return err
+	}
+	hold.Release, hold.Writer = true, writer(actor)
 	_, err := store.Propose(ctx, record.Op{Type: record.OpHold, Hold: &hold})
 	return err
 }
@@ -189,7 +201,8 @@ func (r *replica) answer(ctx context.Context, _ [16]byte, tenant uint32, payload
 		return nil, err
 	}
 	name, _ := r.views.View().TenantName(tenant)
-	return json.Marshal(report{Needed: all.namespaces[registry.NamespaceOf(name, q.Namespace)].State != stateOff})
+	needed := all.namespaces[registry.NamespaceOf(name, q.Namespace)].State != stateOff
+	return json.Marshal(report{Needed: needed, Revision: r.store.Freshness().Positions.Data})
 }
 
 // retireAfter is how long a group must have been passed over before a region removes it. A hold for it has ended by then.
@@ -212,33 +225,38 @@ func (h *Host) releaseHolds(ctx context.Context) error {
 		return err
 	}
 	for _, hold := range holds {
-		needed, failed := h.needed(ctx, hold)
+		needed, revision, failed := h.needed(ctx, hold)
 		if failed == nil && !needed {
-			failed = release(ctx, h.cfg.Region, hold)
+			failed = overtake(ctx, h.cfg.Region, hold, revision, "federation")
 		}
 		err = errors.Join(err, failed)
 	}
 	return err
 }
 
-// needed reports whether a group is the home of a held namespace, or says that it is about to be.
-func (h *Host) needed(ctx context.Context, hold record.Hold) (bool, error) {
+// needed reports whether a group is the home of a held namespace, or says that it is about to be. Otherwise it also
+// returns the highest revision of the groups of which this region is a member.
+func (h *Host) needed(ctx context.Context, hold record.Hold) (_ bool, revision uint64, _ error) {
 	f := h.cfg.Federation
 	ns, ok := h.cfg.Views.View().NamespaceNamed(hold.Tenant, hold.Namespace)
 	home, err := f.Homes().FreshHome(hold.Tenant, hold.Namespace, "")
 	if !ok || err != nil || !home.Known || h.groupDocument(home.Region) != nil {
-		return true, err
+		return true, 0, err
 	}
 	peers, _ := f.Homes().List()
 	for _, p := range peers {
 		if p.Doc.GetGroup() == nil || !f.SharedWith(p.ID, hold.Tenant) {
 			continue
 		}
-		if answer, err := ask(ctx, f, p.ID, hold.Tenant, question{Namespace: ns.Namespace}); err != nil || answer.Needed {
-			return true, err
+		answer, err := ask(ctx, f, p.ID, hold.Tenant, question{Namespace: ns.Namespace})
+		if err != nil || answer.Needed {
+			return true, 0, err
+		}
+		if slices.Contains(p.Doc.GetGroup().GetMembers(), h.self) {
+			revision = max(revision, answer.Revision)
 		}
 	}
-	return false, nil
+	return false, revision, nil
 }
 
 // groupDocument returns the document of a peer if it is a group, and otherwise nil.

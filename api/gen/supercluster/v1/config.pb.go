@@ -192,7 +192,7 @@ const (
 	Compare_TARGET_VERSION         Compare_Target = 3
 	Compare_TARGET_VALUE           Compare_Target = 4
 	// Equal if the number is the fencing token of a current holder of the lock with this name. Locks belong
-	// to a region, so a transaction that checks one is never forwarded.
+	// to a region, so such a transaction is forwarded only if the namespace survives the loss of its region.
 	Compare_TARGET_LOCK Compare_Target = 5
 	// The ID of the lease that a key is attached to. Not valid for config entries.
 	Compare_TARGET_LEASE Compare_Target = 6
