@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -185,5 +186,28 @@ func TestRejoin_MemberOfAGroup(t *testing.T) {
 	}
 	for _, r := range all {
 		r.awaitGroup()
+	}
+}
+
+// The old data has the namespace without its hold, and this region as its home.
+func TestRejoin_DataFromBeforeTheGroup(t *testing.T) {
+	d, all := startGroupRegions(t, 3)
+	home, old := all[0], filepath.Join(t.TempDir(), "old")
+	awaitPeerLists(t, d)
+	home.Stop()
+	if err := errors.Join(os.CopyFS(old, os.DirFS(home.Config.DataDir)), home.Start(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	home.succeeds(enableSurvival)
+	home.awaitGroup()
+	all[1].succeeds("kv put leader dc2")
+	home.Stop()
+	home.Config.DataDir = old
+	if err := home.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	home.succeeds("kv put first shared")
+	if got := home.do("kv get leader") + all[1].do("kv get first"); strings.Join(strings.Fields(got), "") != "dc2shared" {
+		t.Errorf("the keys are %q", got)
 	}
 }
