@@ -38,6 +38,7 @@ func withHost(t *testing.T, fn func(t *testing.T, w *world, a, b, c *site)) {
 func (s *site) restarts() {
 	s.comesBack(s.store.pin())
 	s.w.isolate(s, false)
+	s.awaitsStart()
 }
 
 // isListedBy waits until some regions have a list in which s has a number of peers.
@@ -303,7 +304,6 @@ func TestKeys_NewRegion(t *testing.T) {
 func TestKeys_RestoredRegion(t *testing.T) {
 	withHost(t, func(t *testing.T, w *world, a, b, c *site) {
 		node, backup := a.servers[0], a.store.pin()
-		c.changesDocument(func(doc *pb.Region) { doc.Group = &pb.Group{} })
 		a.startsFromBackup(backup)
 		time.Sleep(time.Minute) // virtual
 		node.servesKeys(1, false)
@@ -323,7 +323,8 @@ func TestKeys_RestoredRegion(t *testing.T) {
 // The hold is not among the settings that a healing recovers.
 func TestKeys_HomeIsAGroup(t *testing.T) {
 	withHost(t, func(t *testing.T, w *world, a, _, c *site) {
-		c.changesDocument(func(doc *pb.Region) { doc.Group = &pb.Group{} })
+		c.group = &pb.Group{}
+		c.restarts()
 		a.federate(c)
 		time.Sleep(10 * time.Second) // virtual
 		a.startsEmpty()

@@ -139,7 +139,8 @@ type site struct {
 	// hosts makes its nodes start as with federation.host-group, with an old identity or a file for the peers.
 	hosts, old bool
 	peersFile  string
-	shared     []string // addresses of the region, when copies of it live
+	group      *pb.Group // set if it describes itself as a group
+	shared     []string  // addresses of the region, when copies of it live
 }
 
 // server is one node of a region.
@@ -239,7 +240,7 @@ func (me *server) run() {
 			RegionID: s.id, Name: s.name, TrustDomain: s.name + ".test", FeedKey: s.feed.Public().(ed25519.PublicKey),
 			Roots: [][]byte{s.ca.cert.Raw}, Fingerprint: fingerprint(s.ca.cert.Raw),
 			Sign:         func(b []byte) (sig [64]byte) { copy(sig[:], ed25519.Sign(s.feed, b)); return sig },
-			Fingerprints: fingerprints, SetRoots: trust.set, Claimed: claimed,
+			Fingerprints: fingerprints, SetRoots: trust.set, Claimed: claimed, Group: s.group,
 		},
 		Link: link.Config{
 			Server: peers, Client: func([16]byte) (*tls.Config, error) { return peers, nil }, Identify: identify, JoinTLS: first,
