@@ -8,6 +8,7 @@ import (
 	"supercluster/federation"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/node/internal/group"
+	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/region/roster"
 	"supercluster/secrets/ca"
@@ -20,7 +21,7 @@ func newGroupHost(e env, peers *federation.Federation) (*group.Host, feature) {
 	}
 	c := e.config
 	host := group.New(group.Config{
-		Dir: filepath.Join(c.DataDir, "group"), Consent: c.Federation.HostGroup, Node: c.Node, Address: e.federationAddress(),
+		Dir: filepath.Join(c.DataDir, region.GroupDir), Consent: c.Federation.HostGroup, Node: c.Node, Address: e.federationAddress(),
 		NeverVotes: roster.Role(c.Role) == roster.Replica, Version: e.version,
 		Identity: e.identity, Region: e.region, Views: e.live, Federation: peers, Log: e.log("group"),
 		Credentials: func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error) {
@@ -28,6 +29,7 @@ func newGroupHost(e env, peers *federation.Federation) (*group.Host, feature) {
 		},
 	})
 	return host, feature{
+		err: host.Measure(e.meter("group")),
 		parts: []lifecycle.Part{{Name: "group", Run: host.Run, StopWithin: 30 * time.Second}},
 		rpcs:  rpcs{noderpc.GroupConsent: host.HandleConsent},
 		api:   func(c *server.Config) { c.Survival, c.Group = host, host },

@@ -3,11 +3,15 @@ package node
 import (
 	"context"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
+	"supercluster/node/internal/group"
 	"supercluster/region"
+	"supercluster/region/roster"
 )
 
 // Restore fills the unused data directory of a node from a backup, and returns warnings about what will not work on that node.
@@ -35,4 +39,28 @@ func Restore(
 	}
 	warnings, err = inspected.warnings(ctx, c, &r.Content.Header)
 	return r, warnings, err
+}
+
+// RestoreGroup makes a stopped server the only founder of a new history of the group that it hosts. read is as for Restore.
+func RestoreGroup(c config.Server, read func(region.RestoreConfig) (region.Restored, error)) (r region.Restored, err error) {
+	if err := c.Check(); err != nil {
+		return r, err
+	}
+	identity, err := readIdentity(c, time.Now())
+	switch {
+	case err != nil:
+		return r, err
+	case identity == nil:
+		return r, fault.Field("identity.dir", "must have the identity of a member region of the group")
+	case !c.Federation.HostGroup:
+		return r, fault.Field("federation.host-group", "must be true on the server that restores the group")
+	case roster.Role(c.Role) == roster.Replica:
+		return r, fault.Field("role", "is replica, and such a server never votes").WithHint("restore the group on another server")
+	}
+	lock, err := region.LockStopped(c.DataDir)
+	if err != nil {
+		return r, err
+	}
+	defer lock.Close()
+	return group.Restore(filepath.Join(c.DataDir, region.GroupDir), c.Node, identity.RegionID, read)
 }

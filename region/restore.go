@@ -192,7 +192,13 @@ func (cfg *RestoreConfig) mayRestore(h *backup.Header) (id [16]byte, err error) 
 	if id, err = h.ID(); err != nil {
 		return id, err
 	}
-	switch {
+	switch group := backup.OfGroup(cfg.Region, hex.EncodeToString(cfg.ID[:])); {
+	case !group && backup.OfGroup(h.Region, h.RegionID):
+		return id, fault.New(fault.Conflict, "the backup is of %s, a group that stores surviving namespaces, and not of a region", h.Region).
+			WithHint("add --group to restore the group")
+	case group && cfg.ID != id:
+		return id, fault.New(fault.Conflict, "the backup is of %s (%s), but this server hosts %s", h.Region, h.RegionID, cfg.Region).
+			WithHint("use a backup that `supercluster backup ls` lists for %s", cfg.Region)
 	case cfg.ID == [16]byte{} && h.Federated:
 		return id, fault.New(fault.Conflict, "the backup is of region %s (%s), which is federated, but the configuration specifies no identity", h.Region, h.RegionID).
 			WithHint("backups do not contain the key files that `supercluster region init` created: copy them to this node and set identity.dir to their directory")

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -14,6 +15,7 @@ var problemResults = map[string]Result{
 	"access-unsent": Warning, "certificate-unsynced": Warning, "namespace-unshared": Warning, "retired": Warning,
 	"peer-down": Warning, "link-down": Warning, "region-taken-over": Warning,
 	"secret-contested": Warning, "secret-rotation-paused": Warning, "secret-superseded": Warning,
+	"survival-degraded": Warning, "survival-waiting": Warning,
 }
 
 // federationProblems reports each state that needs an operator once. advice is for those that have
@@ -22,11 +24,9 @@ func (s *Survey) federationProblems(c *Check, advice string) {
 	f, listed := s.Federation, map[string]bool{}
 	for _, p := range f.GetProblems() {
 		listed[p.GetCode()] = true
-		next := advice
-		if p.GetCommand() != "" {
-			next = "next: `" + p.GetCommand() + "`"
+		if !strings.HasPrefix(p.GetCode(), groupProblemPrefix) {
+			addProblem(c, p, advice)
 		}
-		c.Add(cmp.Or(problemResults[p.GetCode()], Failed), next, "%s (%s)", p.GetSummary(), p.GetCode())
 	}
 	if f.GetFence() > pb.Fence_FENCE_NONE && !listed["clone-fence"] && !listed["recovery-blocked"] {
 		c.Add(Failed, advice, "the region is fenced and exports nothing: %s", f.GetFenceReason())
@@ -41,6 +41,13 @@ func (s *Survey) federationProblems(c *Check, advice string) {
 	if f.GetQuarantined() > 0 {
 		c.Add(Warning, advice, "imported records in quarantine: %d", f.GetQuarantined())
 	}
+}
+
+func addProblem(c *Check, p *pb.FederationProblem, advice string) {
+	if p.GetCommand() != "" {
+		advice = "next: `" + p.GetCommand() + "`"
+	}
+	c.Add(cmp.Or(problemResults[p.GetCode()], Failed), advice, "%s (%s)", p.GetSummary(), p.GetCode())
 }
 
 // outageCodes are the problems that explain why a peer is silent or its link is down.

@@ -27,7 +27,7 @@ func Region(s *Survey) []Finding {
 		Run("members", s.members), Run("ports", s.ports), Run("clock", s.clock), Run("disk room", s.room), Run("file limits", s.files),
 		Run("certificates", s.certificates), Run("secrets", s.secrets), Run("administrator", s.administrator),
 		Run("peers", s.peers), Run("backups", s.backups), Run("versions", s.versions), Run("discovery", s.discovery),
-		Run("overrides", s.overrides), Run("elections", s.elections))
+		Run("overrides", s.overrides), Run("elections", s.elections), Run("group", s.group))
 }
 
 func (s *Survey) members(c *Check) {

@@ -79,6 +79,7 @@ var gauges = []string{
 	diskFree, diskReserve, maxFiles, openFiles, rbacInitialized, administratorExpiry, rotationFailing,
 	meshRotationWait, meshUnconfirmed, meshRejectedPeers, discoveryFailing, discoveryHeld, overridesActive,
 	gatewayExpiring, gatewayFailing, gatewayExpired, gatewayMissing, electionTimeout, roundTrip, recentElections,
+	groupHosting, groupAvailable,
 }
 
 // gauge finds the first sample of a metric.

@@ -91,7 +91,7 @@ func (k *Keys) mayBeLost(ctx context.Context, start uint64) (bool, error) {
 
 // skipTo raises the revision of the region.
 func (k *Keys) skipTo(ctx context.Context, revision uint64) error {
-	if err := k.checkRecoveryBegun(); err != nil {
+	if err := k.CheckRecoveryBegun(); err != nil {
 		return err
 	}
 	writer := record.Writer{Time: time.Now().UnixNano(), Actor: restoreActor, Message: "a client resumed a watch after a restore"}
@@ -99,9 +99,9 @@ func (k *Keys) skipTo(ctx context.Context, revision uint64) error {
 	return err
 }
 
-// checkRecoveryBegun fails until a federated region has stored the revision from which it heals. It
+// CheckRecoveryBegun fails until a federated region has stored the revision from which it heals. It
 // tells its peers that no write up to that revision was lost, so that must not be a raised one.
-func (k *Keys) checkRecoveryBegun() error {
+func (k *Keys) CheckRecoveryBegun() error {
 	rows, release, err := k.cfg.Region.Pin()
 	if err != nil {
 		return err

@@ -40,7 +40,9 @@ func (k clusterService) Backup(req *pb.BackupRequest, stream grpc.ServerStreamin
 	began := time.Now()
 	trailer, size, err := k.sendBackup(stream, write)
 	took := time.Since(began)
-	k.api.backups.note(stream.Context(), err, began, size, took)
+	if err != nil || !req.GetGroup() { // a backup of the group does not make that of the region any newer
+		k.api.backups.note(stream.Context(), err, began, size, took)
+	}
 	if err != nil {
 		return err
 	}
@@ -57,6 +59,12 @@ type localBackups interface {
 }
 
 func (k clusterService) backupWriter(req *pb.BackupRequest) (backupFunc, error) {
+	if req.GetGroup() {
+		group, err := k.api.group()
+		return func(ctx context.Context, w io.Writer, _ string, at time.Time) (backup.Trailer, error) {
+			return group.BackupGroup(ctx, w, req.GetLocal(), at)
+		}, err
+	}
 	if !req.GetLocal() {
 		return k.api.cfg.Region.Backup, nil
 	}

@@ -104,5 +104,6 @@ func (k clusterService) ownStatus() *pb.GetStatusResponse {
 func (api *API) readinessService() rpc.Service {
 	peers, _ := api.cfg.Federation.(readiness.Federation)
 	reporter := readiness.Reporter{Views: api.cfg.Views, Region: api.cfg.Region, Schedules: api.cfg.Schedules, Federation: peers}
-	return (&readinessapi.Service{Reporter: reporter, AskLeader: api.askLeaderIfThere}).Describe()
+	group, _ := api.cfg.Survival.(readinessapi.Group)
+	return (&readinessapi.Service{Reporter: reporter, Group: group, AskLeader: api.askLeaderIfThere}).Describe()
 }

@@ -43,6 +43,13 @@ func (f federationService) GetFederation(ctx context.Context, req *pb.GetFederat
 	if err != nil {
 		return nil, err
 	}
+	if req.GetGroup() {
+		group, err := f.api.group()
+		if err != nil {
+			return nil, err
+		}
+		return group.GroupFederation(ctx)
+	}
 	resp := &pb.GetFederationResponse{}
 	if f.api.askLeaderIfThere(ctx, c, req, resp) {
 		return resp, nil
@@ -273,6 +280,13 @@ func (f federationService) Unfence(ctx context.Context, req *pb.UnfenceRequest) 
 	c, fed, err := f.begin(ctx, access.Request{Verb: access.VerbAdmin, Kind: access.KindRegion, Name: "unfence"})
 	if err != nil {
 		return nil, err
+	}
+	if req.GetGroup() {
+		group, err := f.api.group()
+		if err != nil {
+			return nil, err
+		}
+		return group.UnfenceGroup(ctx, c.Principal.Name)
 	}
 	status, err := fed.Status(ctx)
 	if err != nil {

@@ -33,6 +33,8 @@ const (
 	stateName = "state"
 	// auditName is the default directory of the audit log, which may be a mount point.
 	auditName = "audit"
+	// GroupName is the directory with the server's replicas of a group, which outlive a restore of its region.
+	GroupName = "group"
 	// socketName is the admin socket, which a server that crashed leaves behind.
 	socketName = "admin.sock"
 
@@ -233,7 +235,7 @@ func holdsOnly(dir string, names ...string) error {
 	if err != nil {
 		return folderFault(dir, err)
 	}
-	names = append(names, lockName, keysName, auditName, socketName, "lost+found")
+	names = append(names, lockName, keysName, auditName, GroupName, socketName, "lost+found")
 	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == historyName }); i >= 0 {
 		entries = slices.Concat(entries[:i], entries[i+1:], entries[i:i+1]) // name the log or the state first
 	}

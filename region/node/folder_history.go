@@ -200,3 +200,9 @@ func (h *HistoryFile) Meet(other *roster.History, members *roster.Roster) error 
 		return true
 	})
 }
+
+// WasReady reports whether the node has ever caught up with its region, or was restored. It works on a stopped node's folder.
+func (f *Folder) WasReady() bool {
+	stored, err := f.newHistoryFile().load(&f.id)
+	return f.id.Restored > 0 || err != nil || stored.Stage != roster.StageNew
+}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -34,3 +35,6 @@ func folderFault(dir string, err error) error {
 	return fault.Wrap(fault.Unavailable, err, "cannot use data directory %s", dir).
 		WithHint("it must be a directory on a local disk that is writable by this process")
 }
+
+// Lock takes the lock that a running node holds on its data folder.
+func Lock(dir string) (io.Closer, error) { return lockFolder(dir) }

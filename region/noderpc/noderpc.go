@@ -52,4 +52,5 @@ const (
 	Unimported     uint8 = 58 // federation: announce that no peer imports from the region
 	GroupIdentity  uint8 = 60 // region: get the identity of a group; open to the servers of its member regions
 	GroupConsent   uint8 = 61 // group: get whether the node may host a replica of a group
+	GroupAdmin     uint8 = 66 // group: get the federation status of a group from its leader, or have it lift the fence
 )

@@ -36,6 +36,11 @@ type Region interface {
 	Alive() []string
 	Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error)
 	Range(ctx context.Context, rng record.Range, revision uint64, level record.Level) (record.RangeResult, record.Freshness, error)
+	Store
+}
+
+// Store is what a schedule backs up: the region, or the group that it hosts.
+type Store interface {
 	Linearize(ctx context.Context) (record.Positions, error)
 	Tail() *store.Tail
 	PinBackup(ctx context.Context, use func(h *backup.Header, write func(io.Writer) error) error) error
@@ -46,6 +51,11 @@ type Config struct {
 	Region        Region
 	Node, Version string
 	Access        archive.Access
+	// Group returns this node's replica of the group, or why it has none. Both are nil if there is nothing to back up, and so
+	// may be the function.
+	Group func() (Store, error)
+	// RegionID distinguishes this region's backups of the group from those of other regions.
+	RegionID [16]byte
 	// Paused pauses all schedules on this node.
 	Paused bool
 	// Check reads a full backup to its end and compares its hashes.
@@ -63,12 +73,18 @@ type Runner struct {
 	lost  metric.Int64Counter
 
 	mu      sync.Mutex
-	workers map[string]*worker
+	workers map[job]*worker
+}
+
+// job identifies a worker.
+type job struct {
+	schedule string
+	group    bool
 }
 
 // New returns a Runner that does not run yet.
 func New(cfg Config) (*Runner, error) {
-	r := &Runner{cfg: cfg, slots: make(chan struct{}, maxFull), workers: map[string]*worker{}}
+	r := &Runner{cfg: cfg, slots: make(chan struct{}, maxFull), workers: map[job]*worker{}}
 	return r, r.measure()
 }
 
@@ -81,10 +97,14 @@ func (r *Runner) Run(ctx context.Context) error {
 	for {
 		if all, err := r.schedules(ctx, record.LevelLocal); err == nil {
 			r.cfg.Region.Tail().Limit(tailFor(all))
+			group, _ := r.group()
+			if group != nil {
+				group.Tail().Limit(tailFor(all))
+			}
 			if leads, _ := r.cfg.Region.Leads(); !leads {
 				all = nil
 			}
-			r.reconcile(ctx, all, &running)
+			r.reconcile(ctx, all, group, &running)
 		}
 		if !lifecycle.Await(ctx, ticker.C) {
 			return nil
@@ -113,33 +133,43 @@ func (r *Runner) schedules(ctx context.Context, level record.Level) (all []*pb.B
 	return all, err
 }
 
-// reconcile stops the workers of schedules that changed or are gone, and starts the missing ones.
-func (r *Runner) reconcile(ctx context.Context, all []*pb.BackupSchedule, running *sync.WaitGroup) {
+func (r *Runner) group() (Store, error) {
+	if r.cfg.Group == nil {
+		return nil, nil
+	}
+	return r.cfg.Group()
+}
+
+// reconcile stops the workers of schedules that changed or are gone, and starts the missing ones. group may be nil.
+func (r *Runner) reconcile(ctx context.Context, all []*pb.BackupSchedule, group Store, running *sync.WaitGroup) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for name, w := range r.workers {
-		if !slices.ContainsFunc(all, func(s *pb.BackupSchedule) bool { return proto.Equal(s, w.schedule) }) {
+	for key, w := range r.workers {
+		if w.ofGroup && w.store != group || !slices.ContainsFunc(all, func(s *pb.BackupSchedule) bool { return proto.Equal(s, w.schedule) }) {
 			w.stop()
-			delete(r.workers, name)
+			delete(r.workers, key)
 		}
 	}
 	for _, s := range all {
-		if s.GetPaused() || r.workers[s.GetName()] != nil {
-			continue
-		}
-		working, stop := context.WithCancel(ctx)
-		w := &worker{Runner: r, schedule: s, stop: stop, log: r.cfg.Log.With("schedule", s.GetName()), progress: progress{began: time.Now()}}
-		r.workers[s.GetName()] = w
-		running.Go(func() {
-			w.run(working)
-			if ctx.Err() != nil {
-				w.flush(ctx)
+		for ofGroup, store := range map[bool]Store{false: r.cfg.Region, true: group} {
+			key := job{s.GetName(), ofGroup}
+			if s.GetPaused() || store == nil || r.workers[key] != nil {
+				continue
 			}
-		})
+			working, stop := context.WithCancel(ctx)
+			w := &worker{Runner: r, schedule: s, store: store, ofGroup: ofGroup, stop: stop, progress: progress{began: time.Now()}}
+			w.log, r.workers[key] = r.cfg.Log.With("schedule", w.name()), w
+			running.Go(func() {
+				w.run(working)
+				if ctx.Err() != nil && !ofGroup { // the replica of the group has stopped already
+					w.flush(ctx)
+				}
+			})
+		}
 	}
 }
 
-func (r *Runner) running() map[string]*worker {
+func (r *Runner) running() map[job]*worker {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.workers)

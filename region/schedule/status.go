@@ -25,10 +25,12 @@ const (
 	MethodStatus = noderpc.ScheduleStatus
 )
 
-// askLimit bounds a question to another node, probeLimit one to an archive on behalf of a caller.
+// askLimit bounds a question to another node, probeLimit one to an archive on behalf of a caller, and groupLimit one
+// to the group.
 const (
 	askLimit   = 5 * time.Second
 	probeLimit = 3 * time.Second
+	groupLimit = 1500 * time.Millisecond
 )
 
 // grace is how late a backup may be beyond half its interval, as in the alert BackupScheduleLate.
@@ -53,7 +55,7 @@ func (r *Runner) Probe(ctx context.Context, s *pb.BackupSchedule) error {
 // shared asks the other nodes whether they can read a file, since any of them may lead next. One that does not answer is asked at the next audit.
 func (w *worker) shared(ctx context.Context, f archive.File) error {
 	for _, node := range w.cfg.Region.Alive() {
-		if node == w.cfg.Node {
+		if node == w.cfg.Node || w.ofGroup { // the worker of the region checks the same location
 			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, askLimit)
@@ -115,14 +117,50 @@ func (r *Runner) HandleStatus(ctx context.Context, _ string, _ []byte) ([]byte, 
 		return nil, err
 	}
 	resp, workers := &pb.ListScheduleStatusResponse{Node: r.cfg.Node, Revision: at.Data, SystemRevision: at.System}, r.running()
+	group, groupErr := r.group()
+	if group != nil && len(all) > 0 {
+		resp.GroupRevision, groupErr = revisionOf(ctx, group)
+	}
 	for _, s := range all {
-		var p progress
-		if w := workers[s.GetName()]; w != nil && proto.Equal(w.schedule, s) {
-			p = w.now()
-		}
-		resp.Schedules = append(resp.Schedules, p.status(s))
+		resp.Schedules = append(resp.Schedules, statusOf(s, workers, group != nil, groupErr))
 	}
 	return proto.Marshal(resp)
+}
+
+// revisionOf returns the current revision of the group. It gives up early enough for the status of the region to be delivered.
+func revisionOf(ctx context.Context, group Store) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, groupLimit)
+	defer cancel()
+	at, err := group.Linearize(ctx)
+	if err != nil {
+		return 0, fault.New(fault.Unavailable, "no majority of its voters responds; `supercluster backup create --group --level local` needs none")
+	}
+	return at.Data, nil
+}
+
+// statusOf describes a schedule. groupErr is why the group cannot be read.
+func statusOf(s *pb.BackupSchedule, workers map[job]*worker, hasGroup bool, groupErr error) *pb.ScheduleStatus {
+	part := func(group bool) *pb.ScheduleStatus {
+		if w := workers[job{s.GetName(), group}]; w != nil && proto.Equal(w.schedule, s) {
+			return w.now().status(s)
+		}
+		return progress{}.status(s)
+	}
+	out := part(false)
+	if s.GetPaused() || !hasGroup && groupErr == nil {
+		return out
+	}
+	out.Group = part(true)
+	if groupErr != nil {
+		out.Group.State, out.Group.Problems = "failing", []string{groupErr.Error()}
+	}
+	for _, problem := range out.GetGroup().GetProblems() {
+		if !slices.Contains(out.GetProblems(), problem) {
+			out.Problems = append(out.Problems, "cannot back up the group: "+problem)
+		}
+		out.State = "failing"
+	}
+	return out
 }
 
 func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
@@ -166,7 +204,8 @@ func (p progress) overdue(last time.Time, every time.Duration) bool {
 func (r *Runner) measure() error {
 	m := r.cfg.Meter
 	good, err1 := m.Float64ObservableGauge("supercluster.backup.schedule.last_good_time", metric.WithUnit("s"), metric.WithDescription(
-		"Unix time in seconds up to which a schedule has verified backups, by type (full, changes); 0 before the first backup. Reported by the leader."))
+		"Unix time in seconds up to which a schedule has verified backups, by type (full, changes, group-full, group-changes); "+
+			"0 before the first backup. Reported by the leader."))
 	interval, err2 := m.Float64ObservableGauge("supercluster.backup.schedule.interval", metric.WithUnit("s"),
 		metric.WithDescription("Configured interval between the backups of a schedule, by type. Reported by the leader."))
 	problems, err3 := m.Int64ObservableGauge("supercluster.backup.schedule.problems",
@@ -179,9 +218,14 @@ func (r *Runner) measure() error {
 	r.lost = lost
 	lost.Add(context.Background(), 0) // Prometheus sees no increase in a counter that appears with 1
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
-		for name, w := range r.running() {
-			p, schedule := w.now(), attribute.String("schedule", name)
+		workers := r.running()
+		group, groupErr := r.group()
+		for key, w := range workers {
+			p, schedule := w.now(), attribute.String("schedule", key.schedule)
 			observe := func(kind string, last time.Time, every time.Duration) {
+				if key.group {
+					kind = "group-" + kind
+				}
 				if labels := metric.WithAttributes(schedule, attribute.String("type", kind)); every > 0 {
 					o.ObserveFloat64(good, float64(max(last.UnixMilli(), 0))/1000, labels)
 					o.ObserveFloat64(interval, every.Seconds(), labels)
@@ -189,7 +233,10 @@ func (r *Runner) measure() error {
 			}
 			observe("full", p.full.Time, w.schedule.GetEvery().AsDuration())
 			observe("changes", p.covered, w.schedule.GetChangesEvery().AsDuration())
-			o.ObserveInt64(problems, int64(len(p.status(w.schedule).GetProblems())), metric.WithAttributes(schedule))
+			if !key.group {
+				status := statusOf(w.schedule, workers, group != nil, groupErr)
+				o.ObserveInt64(problems, int64(len(status.GetProblems())), metric.WithAttributes(schedule))
+			}
 		}
 		return nil
 	}, good, interval, problems)

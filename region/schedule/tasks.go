@@ -30,7 +30,7 @@ func (w *worker) newChain() string {
 
 // header describes the state once this node has every acknowledged write.
 func (w *worker) header(ctx context.Context) (head backup.Header, err error) {
-	err = w.cfg.Region.PinBackup(ctx, func(h *backup.Header, _ func(io.Writer) error) error {
+	err = w.store.PinBackup(ctx, func(h *backup.Header, _ func(io.Writer) error) error {
 		head = *h
 		return nil
 	})
@@ -39,7 +39,7 @@ func (w *worker) header(ctx context.Context) (head backup.Header, err error) {
 
 func (w *worker) file(h *backup.Header, chain string, last record.LogPoint) archive.File {
 	return archive.File{
-		Region: h.Region, RegionID: h.RegionID[:8], Schedule: w.schedule.GetName(), Time: h.Time, Revision: h.Revision, Chain: chain, After: h.After, Last: last,
+		Region: h.Region, RegionID: h.RegionID[:8], Schedule: w.name(), Time: h.Time, Revision: h.Revision, Chain: chain, After: h.After, Last: last,
 	}
 }
 
@@ -47,7 +47,7 @@ func (w *worker) file(h *backup.Header, chain string, last record.LogPoint) arch
 func (w *worker) list(ctx context.Context, a *archive.Archive, regionID string) ([]archive.File, error) {
 	all, err := a.List(ctx)
 	return slices.DeleteFunc(all, func(f archive.File) bool {
-		return !strings.HasPrefix(regionID, f.RegionID) || f.Schedule != w.schedule.GetName()
+		return !strings.HasPrefix(regionID, f.RegionID) || f.Schedule != w.name()
 	}), err
 }
 
@@ -67,7 +67,7 @@ func (w *worker) resume(ctx context.Context, a *archive.Archive) error {
 	}
 	full := span.Files[0]
 	end := lastOfChanges(files, full)
-	_, inTail := w.cfg.Region.Tail().Behind(end.Last)
+	_, inTail := w.store.Tail().Behind(end.Last)
 	continues := inTail && end.Last.Checksum != 0
 	if w.schedule.GetChangesEvery().AsDuration() == 0 {
 		// A backup that is ahead of the state is of a history that a restore has left.
@@ -79,7 +79,7 @@ func (w *worker) resume(ctx context.Context, a *archive.Archive) error {
 		}
 		p.full, p.end, p.covered, p.chained = full, end, span.Until, continues && strings.HasPrefix(end.Chain, w.chainPrefix())
 	})
-	w.cfg.Made(full.Time, uint64(full.Size), 0)
+	w.made(full, 0)
 	return nil
 }
 
@@ -112,9 +112,9 @@ func (w *worker) addFull(ctx context.Context, a *archive.Archive) error {
 	}
 	var system uint64
 	f, err := w.put(ctx, a, func(out io.Writer) (f archive.File, err error) {
-		err = w.cfg.Region.PinBackup(ctx, func(h *backup.Header, write func(io.Writer) error) error {
+		err = w.store.PinBackup(ctx, func(h *backup.Header, write func(io.Writer) error) error {
 			h.Version, h.Time, system = w.cfg.Version, time.Now().UTC(), h.SystemRevision
-			f = w.file(h, chain, w.cfg.Region.Tail().Point(h.AppliedIndex))
+			f = w.file(h, chain, w.store.Tail().Point(h.AppliedIndex))
 			return archive.Pipe(func(check io.Writer) error { return write(io.MultiWriter(out, check)) }, w.cfg.Check)
 		})
 		return f, err
@@ -127,7 +127,7 @@ func (w *worker) addFull(ctx context.Context, a *archive.Archive) error {
 			p.end, p.chained, p.covered = f, true, f.Time
 		}
 	})
-	w.cfg.Made(f.Time, uint64(f.Size), time.Since(began))
+	w.made(f, time.Since(began))
 	w.log.Info("scheduled backup created and verified", "file", f.Name(), "size", f.Size, "took", time.Since(began))
 	return nil
 }
@@ -147,7 +147,7 @@ func (w *worker) addChanges(ctx context.Context, a *archive.Archive) error {
 	if err != nil {
 		return err
 	}
-	entries, ok := w.cfg.Region.Tail().After(end.Last)
+	entries, ok := w.store.Tail().After(end.Last)
 	if !ok {
 		w.breakChain(end.Chain, "the changes since the last backup exceed the node's in-memory buffer")
 		return nil

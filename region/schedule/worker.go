@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"encoding/hex"
 	"log/slog"
 	"sync"
 	"time"
@@ -36,6 +37,8 @@ const (
 type worker struct {
 	*Runner
 	schedule *pb.BackupSchedule
+	store    Store
+	ofGroup  bool
 	stop     context.CancelFunc
 	log      *slog.Logger
 
@@ -62,6 +65,21 @@ type progress struct {
 	warning string
 }
 
+// name is the schedule in the names of files. Several regions can back up one group to one location, each with its own chains.
+func (w *worker) name() string {
+	if w.ofGroup {
+		return w.schedule.GetName() + "-" + hex.EncodeToString(w.cfg.RegionID[:4])
+	}
+	return w.schedule.GetName()
+}
+
+// made reports a full backup of the region.
+func (w *worker) made(f archive.File, took time.Duration) {
+	if !w.ofGroup {
+		w.cfg.Made(f.Time, uint64(f.Size), took)
+	}
+}
+
 func (w *worker) now() progress {
 	w.guard.Lock()
 	defer w.guard.Unlock()
@@ -84,7 +102,7 @@ func (w *worker) run(ctx context.Context) {
 		audit = min(audit, 10*changes)
 		all.Go(func() {
 			w.repeat(ctx, taskChanges, w.addChanges, func(p progress, since time.Duration) bool {
-				behind, _ := w.cfg.Region.Tail().Behind(p.end.Last)
+				behind, _ := w.store.Tail().Behind(p.end.Last)
 				return p.chained && (since >= changes-tick/2 || behind > tailBytes/4)
 			})
 		})

@@ -14,6 +14,7 @@
 //	   the group has said that it does not serve the namespace
 //	I3 a failing replica, or a group without a leader, does not stop its host
 //	I4 the files of a replica are deleted only after its successor has caught up, or the group has been removed
+//	I5 only a restore begins another history; a replica talks to none of another history, and stops when it learns of a later one
 //
 // The methods of Host are safe for concurrent use.
 package group

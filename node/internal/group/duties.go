@@ -27,6 +27,7 @@ const (
 // lead continues the changes of the setting until this replica's leadership ends. Each namespace has its own goroutine, so
 // that one which waits for a region delays no other.
 func (r *replica) lead(ctx context.Context) {
+	r.awaitRaised(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
 	started := map[registry.NamespaceKey]bool{}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,17 +14,20 @@ import (
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
+	"supercluster/region"
 	"supercluster/region/state"
 	"supercluster/secrets/ca"
 )
 
 // folder is the directory of one group in a server. It has the group's identity, and a data directory for each time that the
 // server has joined, named by that time. A replica that has failed keeps its files open, so its directory is never used again.
+// The replicas that follow a restore are in a subdirectory, which is a folder too.
 type folder string
 
 const (
 	identityDir   = "identity"
-	replicaPrefix = "replica-"
+	replicaPrefix = region.GroupReplicaPrefix
+	historyPrefix = region.GroupHistoryPrefix
 )
 
 // identityFiles are written in this order, because an identity counts once its region file exists.
@@ -38,13 +42,43 @@ func (f folder) replicaDir(created int64) string {
 }
 
 // replicas returns the times of the data directories, oldest first.
-func (f folder) replicas() (all []int64, err error) {
+func (f folder) replicas() ([]int64, error) { return f.numbered(replicaPrefix) }
+
+// history returns the folder with the replicas of a history.
+func (f folder) history(number int64) folder {
+	if number == 0 {
+		return f
+	}
+	return folder(filepath.Join(string(f), historyPrefix+strconv.FormatInt(number, 10)))
+}
+
+// latestHistory returns the number of the latest history of which this server knows.
+func (f folder) latestHistory() (int64, error) {
+	all, err := f.numbered(historyPrefix)
+	return slices.Max(append(all, 0)), err
+}
+
+// removeOldHistories deletes the replicas of all earlier histories but one, which may have writes that the restore has lost.
+func (f folder) removeOldHistories() error {
+	all, err := f.numbered(historyPrefix)
+	kept := false
+	for _, number := range slices.Backward(slices.Insert(all, 0, 0)[:len(all)]) {
+		replicas, failed := f.history(number).replicas()
+		if kept {
+			failed = f.history(number).removeBefore(math.MaxInt64)
+		}
+		kept, err = kept || len(replicas) > 0, errors.Join(err, failed)
+	}
+	return err
+}
+
+func (f folder) numbered(prefix string) (all []int64, err error) {
 	entries, err := os.ReadDir(string(f))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		text, ok := strings.CutPrefix(e.Name(), replicaPrefix)
+		text, ok := strings.CutPrefix(e.Name(), prefix)
 		if created, malformed := strconv.ParseInt(text, 10, 64); ok && malformed == nil {
 			all = append(all, created)
 		}

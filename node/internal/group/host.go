@@ -186,7 +186,7 @@ func read(store *region.Region, fn func(state.Reader) error) error {
 
 // serving returns the replica once it has caught up with the group, or why this server has none.
 func (h *Host) serving() (*replica, error) {
-	if r := h.replica.Load(); r != nil && r.api.Load() != nil {
+	if r := h.replica.Load(); r != nil && r.api.Load() != nil && r.raised() {
 		return r, nil
 	}
 	switch doc := h.chosen(); {

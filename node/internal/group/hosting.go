@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"os"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region"
+	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"
@@ -31,7 +33,7 @@ func (h *Host) found(members []string, witness string) error {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
 	doc := &pb.Region{
-		Id: idText(id), Name: "group-" + idText(id)[:6], Group: &pb.Group{Members: members, Witness: witness, Created: timestamppb.Now()},
+		Id: idText(id), Name: backup.GroupName(idText(id)), Group: &pb.Group{Members: members, Witness: witness, Created: timestamppb.Now()},
 	}
 	for _, other := range h.groups() { // the clock of its founder may be ahead
 		if created := other.GetGroup().GetCreated().AsTime(); !doc.GetGroup().GetCreated().AsTime().After(created) {
@@ -62,9 +64,12 @@ func (h *Host) host(ctx context.Context, doc *pb.Region) error {
 	if fence := h.fence(); fence.Fence == record.FenceClone {
 		return fault.New(fault.Conflict, "the region is fenced as a clone, whose servers would replace those of the original")
 	}
-	t := transport{h.cfg.Federation.OpenTunnels(doc.GetGroup()), h}
-	defer t.Close()
-	f := h.folderOf(doc.GetId())
+	return h.withTransport(ctx, doc, func(ctx context.Context, t transport) error { return h.resume(ctx, doc, t, founds) })
+}
+
+// resume runs the latest replica of the current history. If there is none, it founds or joins the group first.
+func (h *Host) resume(ctx context.Context, doc *pb.Region, t transport, founds bool) error {
+	f := t.history.folder
 	all, err := f.replicas()
 	if err != nil {
 		return err
@@ -112,7 +117,7 @@ func (h *Host) join(ctx context.Context, doc *pb.Region, t transport, dir string
 
 // run runs the replica in a data directory, and watches for reasons to end it.
 func (h *Host) run(ctx context.Context, doc *pb.Region, t transport, created int64, bootstrap bool) error {
-	f := h.folderOf(doc.GetId())
+	f := t.history.folder
 	r, err := h.newReplica(doc, t, f.replicaDir(created), bootstrap)
 	if err != nil {
 		return cmp.Or(h.fetchIdentity(ctx, doc, t, f.replicaDir(created)), err)
@@ -135,7 +140,7 @@ func (h *Host) run(ctx context.Context, doc *pb.Region, t transport, created int
 	defer h.replica.Store(nil)
 	h.noteFailure(ctx, nil)
 	caughtUp := func() {
-		if err := f.removeBefore(created); err != nil {
+		if err := errors.Join(f.removeBefore(created), h.folderOf(doc.GetId()).removeOldHistories()); err != nil {
 			h.cfg.Log.Warn("cannot delete the files of an earlier replica of the group", "error", err)
 		}
 	}
@@ -152,7 +157,7 @@ func (h *Host) fetchIdentity(ctx context.Context, doc *pb.Region, t transport, d
 
 // renew has the group admit a successor of a running replica. The replica keeps its vote if there is no majority for that.
 func (h *Host) renew(ctx context.Context, doc *pb.Region, t transport, created int64) bool {
-	dir := h.folderOf(doc.GetId()).replicaDir(max(successor(created), h.fence().FencedAt))
+	dir := t.history.folder.replicaDir(max(successor(created), h.fence().FencedAt))
 	if err := h.join(ctx, doc, t, dir); err != nil {
 		_ = os.RemoveAll(dir) // if the group has admitted it, the running replica is retired and joins again
 		return false

@@ -42,6 +42,8 @@ type replica struct {
 	store      *region.Region
 	views      *live.Runner
 	federation *federation.Federation
+	// history is the number of the replica's history.
+	history int64
 	// api is nil until the replica has caught up, and after it has begun to stop.
 	api   atomic.Pointer[server.Server]
 	parts []lifecycle.Part
@@ -82,7 +84,7 @@ func (h *Host) newReplica(doc *pb.Region, t transport, dir string, bootstrap boo
 	if err != nil {
 		return nil, err
 	}
-	r := &replica{host: h, doc: doc}
+	r := &replica{host: h, doc: doc, history: t.history.number}
 	cfg := h.storeConfig(doc, t, dir)
 	cfg.Bootstrap, cfg.Group.Preferred = bootstrap, func() string { return r.current().preferred }
 	if cfg.Group.Identity, err = h.folderOf(doc.GetId()).packIdentity(); err != nil {
@@ -134,6 +136,7 @@ func (r *replica) federate(id *ca.Identity, node string) (*ca.Issuer, error) {
 		return nil, err
 	}
 	r.federation = f
+	r.store.Handle(noderpc.GroupAdmin, r.handleAdmin)
 	r.store.Handle(noderpc.Ages, f.HandleAges)
 	r.store.Handle(noderpc.Reach, f.HandleReach)
 	r.store.Handle(noderpc.Forward, f.HandleForward)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strconv"
 	"strings"
 	"time"
 
@@ -46,6 +47,8 @@ type settings struct {
 	revision   uint64
 	namespaces map[registry.NamespaceKey]setting
 	preferred  string
+	// raised is the value of the setting raisedName.
+	raised int64
 }
 
 func settingKey(name string) record.Key {
@@ -100,7 +103,12 @@ func (s *settings) read(rows state.Reader) error {
 	if err != nil {
 		return err
 	}
+	raised, _, err := state.Get(rows, settingKey(raisedName), 0)
+	if err != nil {
+		return err
+	}
 	s.preferred = string(preferred.Value)
+	s.raised, _ = strconv.ParseInt(string(raised.Value), 10, 64) // 0 unless the group has been restored
 	all := record.Range{
 		Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, From: settingPrefix, To: record.PrefixEnd(settingPrefix),
 	}

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
 	"supercluster/region/roster"
+	"supercluster/region/state"
 )
 
 // Status describes the group as this server sees it. It is nil if the region hosts none.
@@ -70,6 +72,11 @@ func (h *Host) Problems() (all []*pb.FederationProblem) {
 		add("survival-degraded", "", "the voters of the group are changing, so the loss of a region could stop the writes of the "+
 			"surviving namespaces")
 	}
+	if r := h.replica.Load(); r != nil && status.GetAvailable() && r.fenced() {
+		add("survival-fenced", "", "the restored group waits for its regions to return newer records; until then, the surviving "+
+			"namespaces accept only keys, leases and locks")
+		all[len(all)-1].Command = "supercluster region unfence --group --dry-run"
+	}
 	for _, ns := range status.GetNamespaces() {
 		if ns.GetWaiting() != "" {
 			add("survival-waiting", "", "namespace %s/%s is %s: %s", ns.GetTenant(), ns.GetNamespace(), ns.GetState(), ns.GetWaiting())
@@ -78,11 +85,20 @@ func (h *Host) Problems() (all []*pb.FederationProblem) {
 	return all
 }
 
+// fenced reports whether the group is known to be fenced.
+func (r *replica) fenced() (fenced bool) {
+	_ = read(r.store, func(rows state.Reader) error {
+		row, _, err := state.ReadFederation(rows)
+		fenced = row.Fence != record.FenceNone
+		return err
+	})
+	return fenced
+}
+
 // weakest returns a region that has no voter, or one that does not respond.
 func weakest(status *pb.GroupStatus) string {
 	for _, m := range status.GetMembers() {
-		voters := slices.DeleteFunc(slices.Clone(m.GetReplicas()), func(r *pb.GroupReplica) bool { return r.GetRole() != string(roster.Voter) })
-		if len(voters) == 0 || slices.ContainsFunc(voters, func(r *pb.GroupReplica) bool { return !r.GetAlive() }) {
+		if total, alive := countVoters(m); total == 0 || alive < total {
 			return m.GetRegion()
 		}
 	}

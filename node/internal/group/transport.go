@@ -17,7 +17,8 @@ const dialWithin = 2500 * time.Millisecond
 // transport carries the traffic between the replicas. It is the listener of the group's Raft port.
 type transport struct {
 	*link.Tunnels
-	host *Host
+	host    *Host
+	history *history
 }
 
 // namedTunnel implements wire.Named.
@@ -28,11 +29,11 @@ func (t namedTunnel) Node() string { return roster.InZone(t.Peer().Server, idTex
 
 // Accept implements net.Listener.
 func (t transport) Accept() (net.Conn, error) {
-	conn, err := t.Tunnels.Accept()
+	tunnel, err := t.history.accept()
 	if err != nil {
 		return nil, err
 	}
-	return namedTunnel{conn.(*link.Tunnel)}, nil
+	return namedTunnel{tunnel}, nil
 }
 
 // dial connects to a replica. A name without a node stands for any server of its region.
@@ -41,6 +42,9 @@ func (t transport) dial(ctx context.Context, name, address string) (net.Conn, er
 	tunnel, err := t.dialAt(ctx, zone, node, address)
 	if err != nil && node != "" {
 		tunnel, err = t.search(ctx, zone, node, address, err)
+	}
+	if err == nil {
+		err = t.history.introduce(tunnel)
 	}
 	if err != nil {
 		return nil, err

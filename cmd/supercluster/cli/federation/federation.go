@@ -31,8 +31,9 @@ func federationStatusCommand(a *cli.App) *cobra.Command {
 		Use: "status", Short: "Show the federation status of this region and any problems",
 		Example: "  supercluster federation status\n  supercluster federation status -o json", Args: cli.Args(0, 0),
 	}
+	group := cmd.Flags().Bool("group", false, "show the fence and the peers of the group that stores the surviving namespaces")
 	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
-		s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
+		s, err := getFederation(ctx, c, *group)
 		if err != nil {
 			return err
 		}
@@ -60,6 +61,7 @@ func federationTable(t *cli.Table, s *pb.GetFederationResponse) {
 	for _, g := range s.GetGrants() {
 		t.Add("tenant "+g.GetTenant(), sharedText(g))
 	}
+	describeGroup(s.GetGroup(), func(heading, text string) { t.Add(heading, text) })
 	reachTable(t, s.GetReachability())
 	t.Add("not shown", cli.CountText(s.GetQuarantined(), "record")+" in quarantine")
 	if h := s.GetHealing(); h != nil {
@@ -75,12 +77,7 @@ func federationTable(t *cli.Table, s *pb.GetFederationResponse) {
 	for _, d := range s.GetDisagreements() {
 		t.Note("region %s, %s: %s", d.GetRegion(), d.GetAbout(), d.GetProblem())
 	}
-	for _, p := range s.GetProblems() {
-		t.Note("problem %s: %s", p.GetCode(), p.GetSummary())
-		if p.GetCommand() != "" {
-			t.Note("  next: %s", p.GetCommand())
-		}
-	}
+	problemNotes(t, s.GetProblems())
 	if len(s.GetPeers()) == 0 {
 		t.Note("This region has no peers. Create an invitation with `supercluster region peer invite`.")
 	}

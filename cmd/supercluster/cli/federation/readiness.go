@@ -39,6 +39,9 @@ func readinessCommand(a *cli.App) *cobra.Command {
 without a copy, tokens that work nowhere else, services without a healthy instance elsewhere, the age of its last backup,
 and its keys and other records that are never replicated.
 
+A namespace that survives the loss of its region is not counted. The report shows the voters of its group instead, and
+whether the group can lose another region.
+
 A peer reports only counts, and only for the tenants that it has linked with this region. Run the command in that region
 for its full report. A question mark means that the region could not be asked.`,
 		Example: "  supercluster region readiness\n  supercluster region readiness -o json", Args: cli.Args(0, 0),
@@ -57,6 +60,8 @@ for its full report. A question mark means that the region could not be asked.`,
 			for _, r := range resp.GetRegions() {
 				addReadiness(t, r)
 			}
+			describeGroup(resp.GetGroup(), func(heading, text string) { t.Note("%s: %s", heading, text) })
+			problemNotes(t, resp.GetProblems())
 			if len(resp.GetRegions()) > 1 {
 				t.Note("Peers count only the tenants that they have linked with this region. Run this command there for the rest, and for all names.")
 			}

@@ -26,19 +26,22 @@ region has lost, and lists them in ` + "`supercluster federation superseded`" + 
 Running proxies and other clients keep their state until then. They also do if the region reports region-empty or
 region-unconfirmed. In each case, this command makes the region's data replace theirs.
 
-If the region detected another running copy of itself, stop that copy first. Otherwise they fence each other again.`,
+If the region detected another running copy of itself, stop that copy first. Otherwise they fence each other again.
+
+A restored group waits for its regions in the same way. --group lifts its fence.`,
 		Example: "  supercluster region unfence --dry-run\n  supercluster region unfence", Args: cli.Args(0, 0),
 	}
 	dryRun := cmd.Flags().Bool("dry-run", false, "show what would be lost, and change nothing")
+	group := cmd.Flags().Bool("group", false, "lift the fence of the restored group that stores the surviving namespaces")
 	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var status *pb.GetFederationResponse
 		err := a.Call(cmd, func(ctx context.Context, c *cli.Client) (err error) {
-			status, err = c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
+			status, err = getFederation(ctx, c, *group)
 			return err
 		})
 		switch {
-		case fault.Is(err, fault.Denied) && !*dryRun: // unfencing has never required this permission
+		case fault.Is(err, fault.Denied) && !*dryRun && !*group: // unfencing has never required this permission
 			a.Remark("warning: cannot show what would be lost: %v", err)
 		case err != nil:
 			return err
@@ -54,7 +57,7 @@ If the region detected another running copy of itself, stop that copy first. Oth
 			}
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := c.Federation.Unfence(ctx, &pb.UnfenceRequest{})
+			r, err := c.Federation.Unfence(ctx, &pb.UnfenceRequest{Group: *group})
 			if err != nil {
 				return err
 			}

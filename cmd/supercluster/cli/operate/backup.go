@@ -31,6 +31,8 @@ type backupText struct {
 	File   string         `json:"file"`
 	Size   int64          `json:"size"`
 	Backup *backup.Header `json:"backup,omitempty"`
+	// Group is set if the backup is of a group, and not of a region.
+	Group bool `json:"group,omitempty"`
 	Rows   uint64         `json:"rows"`
 	Bytes  uint64         `json:"bytes"`
 	Hash   string         `json:"state_hash,omitempty"`
@@ -43,7 +45,9 @@ type backupText struct {
 	Span *spanText `json:"scheduled,omitempty"`
 }
 
+// finish adds the end of a backup whose header is known.
 func (b *backupText) finish(t *backup.Trailer) {
+	b.Group = backup.OfGroup(b.Backup.Region, b.Backup.RegionID)
 	b.Rows, b.Bytes, b.Hash = t.Rows, t.Bytes, hex.EncodeToString(t.Hash[:])
 }
 
@@ -96,7 +100,11 @@ func sizeText(n uint64) string {
 func backupTable(t *cli.Table, b backupText) {
 	t.Add("file", b.File)
 	if h := b.Backup; h != nil {
-		t.Add("region", fmt.Sprintf("%s (%s), incarnation %d", h.Region, h.RegionID, h.Incarnation))
+		of := "region"
+		if b.Group {
+			of = "group"
+		}
+		t.Add(of, fmt.Sprintf("%s (%s), incarnation %d", h.Region, h.RegionID, h.Incarnation))
 		t.Add("revision", fmt.Sprintf("%d (system %d, compacted %d)", h.Revision, h.SystemRevision, h.CompactedRevision))
 		t.Add("made", fmt.Sprintf("%s on node %s, version %s", h.Time.Format(time.RFC3339), h.Node, h.Version))
 		if h.Local {

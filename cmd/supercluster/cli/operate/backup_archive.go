@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"supercluster/cmd/supercluster/cli"
@@ -32,6 +33,7 @@ type spanText struct {
 func describeSpan(s archive.Span, files []archive.File) backupText {
 	f := s.Files[0]
 	b := backupText{File: f.Name(), State: "whole", Span: &spanText{f.Region, f.Schedule, f.Chain, f.Time, s.Until, f.Revision, s.End().Revision, len(s.Files), f.Encrypted}}
+	b.Group = backup.OfGroup(f.Region, f.RegionID)
 	for _, f := range s.Files {
 		b.Size += f.Size
 	}
@@ -55,6 +57,9 @@ func spanTable(all []backupText) *cli.Table {
 
 // printBackups prints scheduled backups and single files, the latter as rows of t.
 func printBackups(a *cli.App, scheduled, single []backupText, t *cli.Table) error {
+	if a.Flags.Output == cli.OutputTable && slices.ContainsFunc(slices.Concat(scheduled, single), func(b backupText) bool { return b.Group }) {
+		defer a.Remark("backups of `group-*` hold the surviving namespaces; restore them with `supercluster backup restore --group`")
+	}
 	if a.Flags.Output == cli.OutputTable && len(scheduled) > 0 {
 		if err := a.PrintPlain(scheduled, spanTable(scheduled)); err != nil || len(single) == 0 {
 			return err

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	"supercluster/internal/config"
 	"supercluster/region"
 	"supercluster/region/archive"
+	"supercluster/region/backup"
 )
 
 // backupProducer makes a backup and calls read with its bytes.
@@ -36,15 +38,20 @@ Without a quorum, --level local backs up the state of one node, which may be mis
 the command reads the data directory of a stopped node and requires no server. If set, --timeout limits how long the
 command waits for more data from the server.
 
+The namespaces that survive the loss of a region are stored in a group, which a backup of the region omits. --group backs
+up the group instead, from the replica in this server.
+
 A backup does not contain the private keys from ` + "`region init`" + ` or the secrets.key file. A restore requires them, so keep
 copies elsewhere.`,
 		Example: `  supercluster backup create --out /backups
   supercluster backup create --out s3://backups/dc1 --credentials s3.ini -o json
+  supercluster backup create --out /backups --group
   supercluster backup create --out /backups --level local --data-dir /var/lib/supercluster`,
 		Args: cli.Args(0, 0),
 	}
 	out := cmd.Flags().String("out", "", "directory (created if missing) or bucket for the backup, or - for standard output")
 	dataDir := cmd.Flags().String("data-dir", "", "read this data directory of a stopped node; requires --level local")
+	group := cmd.Flags().Bool("group", false, "back up the group that stores the surviving namespaces, instead of the region")
 	bucket := BackupSourceFlags(cmd, a.Getenv, false)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *out == "" {
@@ -56,7 +63,7 @@ copies elsewhere.`,
 		}
 		save := func(from backupProducer) error { return saveBackup(cmd.Context(), a, from, *out, bucket.Access) }
 		if *dataDir != "" {
-			from, err := stoppedNodeBackup(a, *dataDir, local)
+			from, err := stoppedNodeBackup(a, *dataDir, local, *group)
 			if err != nil {
 				return err
 			}
@@ -67,13 +74,15 @@ copies elsewhere.`,
 			if cmd.Flags().Changed("timeout") {
 				silence = a.Flags.Timeout
 			}
-			if err := save(serverBackup(c, local, silence)); err != nil {
+			if err := save(serverBackup(c, &pb.BackupRequest{Local: local, Group: *group}, silence)); err != nil {
 				if local && fault.Is(err, fault.Unavailable) {
 					a.Remark("if the node was started without a quorum or runs an older version, stop it and add --data-dir")
 				}
 				return err
 			}
-			warnOfSecrets(cmd.Context(), a, c)
+			if !*group {
+				warnOfSecrets(cmd.Context(), a, c)
+			}
 			return nil
 		})
 	}
@@ -95,17 +104,23 @@ func backupIsLocal(a *cli.App) (bool, error) {
 }
 
 // serverBackup asks a server. Unless silence is 0, it gives up when nothing arrives for so long.
-func serverBackup(c *cli.Client, local bool, silence time.Duration) backupProducer {
+func serverBackup(c *cli.Client, req *pb.BackupRequest, silence time.Duration) backupProducer {
 	return func(ctx context.Context, read func(io.Reader) error) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
-		stream, err := c.Cluster.Backup(ctx, &pb.BackupRequest{Local: local})
+		stream, err := c.Cluster.Backup(ctx, req)
 		if err != nil {
 			return err
 		}
 		silent := fault.New(fault.Deadline, "the server sent no data for %v", silence).
 			WithHint("increase --timeout; a region without a quorum requires --level local")
-		err = read(&chunkReader{stream: stream, silence: silence, giveUp: func() { cancel(silent) }})
+		var chunks io.Reader = &chunkReader{stream: stream, silence: silence, giveUp: func() { cancel(silent) }}
+		if req.GetGroup() {
+			chunks, err = expectGroup(chunks)
+		}
+		if err == nil {
+			err = read(chunks)
+		}
 		if err != nil && errors.Is(context.Cause(ctx), silent) {
 			return silent
 		}
@@ -113,8 +128,18 @@ func serverBackup(c *cli.Client, local bool, silence time.Duration) backupProduc
 	}
 }
 
+// expectGroup fails unless a backup is of a group. An earlier release ignores the request for one.
+func expectGroup(r io.Reader) (io.Reader, error) {
+	var start bytes.Buffer
+	h, err := backup.ReadHeader(io.TeeReader(r, &start))
+	if err == nil && !backup.OfGroup(h.Region, h.RegionID) {
+		err = fault.New(fault.Unsupported, "the server runs a release that has no groups")
+	}
+	return io.MultiReader(&start, r), err
+}
+
 // stoppedNodeBackup reads a data directory.
-func stoppedNodeBackup(a *cli.App, dir string, local bool) (backupProducer, error) {
+func stoppedNodeBackup(a *cli.App, dir string, local, group bool) (backupProducer, error) {
 	switch {
 	case !local:
 		return nil, fault.Field("--data-dir", "requires --level local, because a single node may be missing the latest writes")
@@ -129,6 +154,11 @@ func stoppedNodeBackup(a *cli.App, dir string, local bool) (backupProducer, erro
 	if info, err := os.Stat(dir); err == nil {
 		if user, _, known := fileowner.Of(info); known && user != 0 && user != os.Geteuid() {
 			return nil, fault.Field("--data-dir", "is owned by user %d", user).WithHint("run this command as the server's user")
+		}
+	}
+	if group {
+		if dir, err = region.StoppedGroupReplica(dir); err != nil {
+			return nil, err
 		}
 	}
 	return func(ctx context.Context, read func(io.Reader) error) error {

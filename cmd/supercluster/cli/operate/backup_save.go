@@ -39,6 +39,9 @@ func saveBackup(ctx context.Context, a *cli.App, from backupProducer, out string
 	if made.Backup.Local {
 		a.Remark("warning: this backup contains the state of node %s only and may be missing the latest writes", made.Backup.Node)
 	}
+	if made.Group {
+		a.Remark("a restore also requires the directory group/%s/identity from a server's data directory", made.Backup.RegionID)
+	}
 	var t cli.Table
 	backupTable(&t, made)
 	return report.PrintPlain(made, &t)

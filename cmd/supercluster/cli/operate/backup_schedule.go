@@ -53,6 +53,9 @@ func awaitSchedules(ctx context.Context, a *cli.App, c *cli.Client, wait time.Du
 		}
 		present = cmp.Or(present, r)
 		late = slices.ContainsFunc(r.GetSchedules(), func(s *pb.ScheduleStatus) bool {
+			if g := s.GetGroup(); g != nil && (g.GetState() != "ok" || g.GetRevision() < present.GetGroupRevision()) {
+				return true
+			}
 			return s.GetState() != "paused" && (s.GetState() != "ok" || s.GetRevision() < present.GetRevision() || s.GetSystemRevision() < present.GetSystemRevision())
 		})
 		if !late || time.Now().After(end) {
@@ -83,8 +86,15 @@ func scheduleFault(r *pb.ListScheduleStatusResponse, late bool, wait time.Durati
 
 func scheduleTable(t *cli.Table, r *pb.ListScheduleStatusResponse) {
 	t.Header = []string{"SCHEDULE", "STATE", "LAST FULL", "SIZE", "COVERED UNTIL", "REVISION", "NODE", "TO"}
+	row := func(name string, s *pb.ScheduleStatus) {
+		t.Add(name, s.GetState(), cli.TimeText(s.GetLastFull()), sizeText(s.GetSize()), cli.TimeText(s.GetCoveredUntil()),
+			fmt.Sprint(s.GetRevision()), r.GetNode(), s.GetTo())
+	}
 	for _, s := range r.GetSchedules() {
-		t.Add(s.GetName(), s.GetState(), cli.TimeText(s.GetLastFull()), sizeText(s.GetSize()), cli.TimeText(s.GetCoveredUntil()), fmt.Sprint(s.GetRevision()), r.GetNode(), s.GetTo())
+		row(s.GetName(), s)
+		if s.GetGroup() != nil {
+			row(s.GetName()+"/group", s.GetGroup())
+		}
 		for _, warning := range s.GetWarnings() {
 			t.Note("warning: schedule %s: %s", s.GetName(), warning)
 		}

@@ -39,14 +39,20 @@ they are not part of the restored region.
 
 A federated region also requires the key files from ` + "`region init`" + `, which backups do not contain. It starts fenced, recovers
 from its peers the records that it exported after the backup, and then starts a new incarnation.
-` + "`federation status`" + ` shows which records were recovered and which were not.`,
+` + "`federation status`" + ` shows which records were recovered and which were not.
+
+With --group, the command restores the group that stores the surviving namespaces, after it has lost its majority. Run
+it on one stopped server only. That server becomes the only voter, and the others replace their replicas when they reach
+it. Writes that the backup lacks are lost.`,
 		Example: `  supercluster backup verify dc1.scbackup
   supercluster backup restore dc1.scbackup --config n1.yaml
   supercluster backup restore s3://backups/dc1 --config n1.yaml --age-key backup.key --at 2026-05-01T10:00:00Z
-  supercluster backup restore /backups --config n1.yaml --revision 1200 -o json`,
+  supercluster backup restore /backups --config n1.yaml --revision 1200 -o json
+  supercluster backup restore /backups --config n1.yaml --group`,
 		Args: oneFile,
 	}
 	file := cmd.Flags().String("config", "", "configuration file of the member, in YAML or JSON")
+	group := cmd.Flags().Bool("group", false, "restore the group of the surviving namespaces on this one server, instead of the region")
 	choice := restoreChoiceFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		form := cmd.Flag("output").Value.String()
@@ -59,6 +65,9 @@ from its peers the records that it exported after the backup, and then starts a 
 		c, err := loadConfig(cmd, *file)
 		if err != nil {
 			return err
+		}
+		if *group {
+			return restoreGroup(cmd, choice.reader(cmd, args[0], c), c, *file, form)
 		}
 		restored, warnings, err := restoreMember(cmd, choice, args[0], c)
 		if err != nil {
@@ -77,10 +86,17 @@ from its peers the records that it exported after the backup, and then starts a 
 
 // restoreMember restores the member that c configures, and returns what will not work on it.
 func restoreMember(cmd *cobra.Command, choice *restoreChoice, from string, c config.Server) (region.Restored, []string, error) {
-	return node.Restore(cmd.Context(), c, func(cfg region.RestoreConfig) (region.Restored, error) {
+	return node.Restore(cmd.Context(), c, choice.reader(cmd, from, c))
+}
+
+// backupReader restores the chosen backup.
+type backupReader = func(region.RestoreConfig) (region.Restored, error)
+
+func (c *restoreChoice) reader(cmd *cobra.Command, from string, server config.Server) backupReader {
+	return func(cfg region.RestoreConfig) (region.Restored, error) {
 		cfg.Progress = func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), fault.Visible(step)) }
-		return choice.restore(cmd, from, c.Backup.Credentials, cfg)
-	})
+		return c.restore(cmd, from, server.Backup.Credentials, cfg)
+	}
 }
 
 // memberList returns the members as NAME=ADDRESS, sorted.

@@ -15,10 +15,18 @@ import (
 	"supercluster/registry/access"
 )
 
+// Group describes the group that stores the surviving namespaces.
+type Group interface {
+	Status() *pb.GroupStatus
+	Problems() []*pb.FederationProblem
+}
+
 // Service implements ReadinessService.
 type Service struct {
 	pb.UnimplementedReadinessServiceServer
 	Reporter readiness.Reporter
+	// Group is nil without federation.
+	Group Group
 	// AskLeader relays a call to the leader, which has the links to the peers. It returns false if this
 	// node has to respond itself.
 	AskLeader func(ctx context.Context, c *core.Call, req, resp proto.Message) bool
@@ -45,5 +53,9 @@ func (s *Service) GetReadiness(ctx context.Context, req *pb.GetReadinessRequest)
 		return resp, nil
 	}
 	regions, err := s.Reporter.Report(ctx, func(ref registry.Ref) bool { return c.Principal.Allows(core.ListOne(ref)) })
-	return &pb.GetReadinessResponse{Regions: regions}, err
+	resp := &pb.GetReadinessResponse{Regions: regions}
+	if s.Group != nil {
+		resp.Group, resp.Problems = s.Group.Status(), s.Group.Problems()
+	}
+	return resp, err
 }

@@ -1,0 +1,134 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/region"
+	"supercluster/region/record"
+	"supercluster/region/roster"
+	"supercluster/secrets/ca"
+)
+
+const (
+	// stagingDir has a restored history until it is complete.
+	stagingDir = "restoring"
+	// raisedName is the setting with the number of the last history whose revision has been raised.
+	raisedName = "survival-raised"
+	// restoreGap is the least amount by which a restore raises the revision.
+	restoreGap = 1_000_000_000
+)
+
+// Restore makes a stopped server the only founder of a new history of its group. dir is Config.Dir, and host the ID of the
+// server's region. read chooses the backup, as for a region. Earlier replicas are left in place.
+func Restore(dir, node string, host [16]byte, read func(region.RestoreConfig) (region.Restored, error)) (region.Restored, error) {
+	f, id, err := onlyIdentity(dir)
+	if err != nil {
+		return region.Restored{}, err
+	}
+	latest, err := f.latestHistory()
+	if err != nil {
+		return region.Restored{}, err
+	}
+	staging, number, name := folder(filepath.Join(string(f), stagingDir)), successor(latest), roster.InZone(node, idText(host))
+	if err := os.RemoveAll(string(staging)); err != nil {
+		return region.Restored{}, err
+	}
+	defer os.RemoveAll(string(staging))
+	restored, err := read(region.RestoreConfig{
+		DataDir: staging.replicaDir(number), Region: id.Name, ID: id.RegionID, Node: name, Members: []string{name},
+	})
+	if err != nil {
+		return restored, err
+	}
+	if err := atomicfile.Sync(string(staging)); err != nil {
+		return restored, err
+	}
+	if err := os.Rename(string(staging), string(f.history(number))); err != nil {
+		return restored, err
+	}
+	return restored, f.sync()
+}
+
+// onlyIdentity returns the group whose identity files a server has.
+func onlyIdentity(dir string) (folder, *ca.Identity, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", nil, err
+	}
+	var found []string
+	for _, e := range entries {
+		f := folder(filepath.Join(dir, e.Name()))
+		if _, err := os.Stat(f.identityDir()); err == nil {
+			found = append(found, string(f))
+		}
+	}
+	switch {
+	case len(found) == 0:
+		return "", nil, fault.New(fault.NotFound, "%s has no identity files of a group, and backups do not contain them", dir).
+			WithHint("copy the directory group/ID/identity to the same place in this data directory, from any server that has hosted the group")
+	case len(found) > 1:
+		return "", nil, fault.New(fault.Conflict, "this server has the files of several groups: %s", strings.Join(found, ", ")).
+			WithHint("move away all but the one that you restore")
+	}
+	f := folder(found[0])
+	id, err := ca.Load(ca.In(f.identityDir()), time.Now())
+	if err == nil && filepath.Base(string(f)) != idText(id.RegionID) {
+		err = fault.New(fault.Conflict, "%s has the identity of group %x", f, id.RegionID).WithHint("name the directory after that ID")
+	}
+	return f, id, err
+}
+
+// raised reports whether the revision has passed all that an earlier history can have issued.
+func (r *replica) raised() bool {
+	return r.history == 0 || r.current().raised == r.history
+}
+
+// awaitRaised raises the revision of a restored group. It runs on the leader.
+func (r *replica) awaitRaised(ctx context.Context) {
+	for !r.raised() && lifecycle.Sleep(ctx, dutyEvery) {
+		attempt, cancel := context.WithTimeout(ctx, stepWithin)
+		if err := r.raise(attempt); err != nil {
+			r.host.cfg.Log.Debug("cannot raise the revision of the restored group; retrying", "error", err)
+		}
+		cancel()
+	}
+}
+
+// raise keeps fencing tokens increasing, and ends the watches of the lost history as compacted. The new revision is at least
+// the time of the restore in microseconds, so it also passes those of an earlier restore of the same backup.
+func (r *replica) raise(ctx context.Context) error {
+	all, err := r.fresh(ctx)
+	api := r.api.Load()
+	if err != nil || api == nil || r.raised() {
+		return err
+	}
+	if err := api.Keys().CheckRecoveryBegun(); err != nil {
+		return err
+	}
+	revision := min(max(r.store.Freshness().Positions.Data+restoreGap, uint64(r.history/1000)), record.MaxRevision)
+	ops := []record.Op{{Type: record.OpAdvance, Advance: &record.Advance{Revision: revision, Writer: writer("restore")}}}
+	for ns := range all.namespaces {
+		if tenant, namespace, exists := r.views.View().NamespaceIDs(ns.Tenant, ns.Namespace); exists {
+			compact := &record.CompactKeys{Tenant: tenant, Namespace: namespace, Revision: revision}
+			ops = append(ops, record.Op{Type: record.OpCompactKeys, CompactKeys: compact})
+		}
+	}
+	done := record.TxnOp{Type: record.TxnPut, Key: settingKey(raisedName), Value: strconv.AppendInt(nil, r.history, 10)}
+	ops = append(ops, record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: done.Key.Shard, Writer: writer("restore"), Then: []record.TxnOp{done}}})
+	for _, op := range ops {
+		if _, err := r.store.Propose(ctx, op); err != nil && !fault.Is(err, fault.Compacted) {
+			return err
+		}
+	}
+	return nil
+}
