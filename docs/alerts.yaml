@@ -228,11 +228,31 @@ groups:
           summary: "{{ $value }} records from {{ $labels.region }} are quarantined: `supercluster federation quarantine` lists them"
           runbook: docs/operations/runbook-federation.md#quarantine-and-disagreements
       - alert: FederationNeedsOperator # the excluded codes have their own alerts above
-        expr: max by (job, code) (supercluster_federation_problems{code!~"clone-fence|shared-name|quarantined-records|link-down|no-quorum"}) > 0
+        expr: max by (job, code) (supercluster_federation_problems{code!~"clone-fence|shared-name|quarantined-records|link-down|no-quorum|survival-degraded|survival-no-majority"}) > 0
         for: 2m
         annotations:
           summary: "The federation needs an operator ({{ $labels.code }}): `supercluster federation status` shows the next command"
           runbook: docs/operations/runbook-federation.md#problem-codes
+  - name: supercluster-group
+    rules:
+      - alert: GroupNoMajority
+        expr: max by (job) (supercluster_group_available) == 0
+        for: 1m
+        annotations:
+          summary: "No server of {{ $labels.job }} reaches a majority of the group, so it cannot write to the surviving namespaces"
+          runbook: docs/operations/runbook-federation.md#problem-codes
+      - alert: GroupDegraded
+        expr: max by (job) (supercluster_group_survives_loss) == 0 and max by (job) (supercluster_group_available) == 1
+        for: 5m
+        annotations:
+          summary: "The surviving namespaces of {{ $labels.job }} cannot lose another region: `supercluster federation status` shows the voters"
+          runbook: docs/operations/runbook-federation.md#problem-codes
+      - alert: GroupReplicaUnavailable
+        expr: supercluster_group_available == 0 and on (job) max by (job) (supercluster_group_available) == 1
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve the keys of the surviving namespaces: `supercluster doctor` shows why"
+          runbook: docs/operations/doctor.md#checks
   - name: supercluster-backup
     rules:
       - alert: BackupOld

@@ -229,6 +229,7 @@ var samples = []sample{
 	{"DrainService/GetRegionTraffic", `{}`, "get federation"},
 	{"MoveService/AdoptRegion", `{"region":"dc9"}`, "admin region"},
 	{"MoveService/RetireRegion", `{"region":"dc9","to":"dc2"}`, "admin region"},
+	{"MoveService/SetSurvival", `{` + inTenant + `,"survive":"SURVIVE_REGION","dry_run":true}`, "admin region"},
 	{"AdoptionService/ListSuperseded", `{` + inTenant + `}`, "list placement"},
 	{"AdoptionService/DiscardSuperseded", `{` + inTenant + `}`, "delete placement"},
 

@@ -21,6 +21,7 @@ listen: {http: ":8500", grpc: ":8502", dns: ":8600", federation: ":8302", probe:
 advertise: {http: "$region:8500", grpc: "$region:8502", federation: "$region:8302"}
 tls: {cert: /etc/supercluster/n1.pem, key: /etc/supercluster/n1.key, client-ca: /etc/supercluster/ca.pem}
 identity: {dir: /etc/supercluster/identity}
+federation: {host-group: true}
 operators: [ops, ops@eu, ops@us, ops@ap] # includes calls forwarded by other regions
 readers: [n1]
 proxies: [edge=default]

@@ -29,6 +29,9 @@ listen:
 # Required for federation. Create it with `supercluster region init` before the first start.
 #identity: {dir: /etc/supercluster/identity}
 
+# Required to store namespaces that survive the loss of a region; see docs/guides/survive-a-region.md.
+#federation: {host-group: true}
+
 # Required to store gateway certificates: 32 random bytes in base64, mode 0600.
 #secrets: {key: /etc/supercluster/secrets.key}
 

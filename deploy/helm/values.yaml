@@ -72,6 +72,8 @@ federation:
     annotations: {}
   # Other regions reach each pod at POD.DOMAIN. The default works only inside this cluster.
   domain: ""
+  # Lets the servers store the namespaces with `survive: region`, on their data volumes. They must reach each other at POD.DOMAIN too.
+  hostGroup: false
   # Deprecated: no longer used, and accepted so that earlier values keep working.
   initImage: busybox:1.37
 

@@ -141,6 +141,11 @@ class Image(unittest.TestCase):
             self.assertEqual({"host": pod + ".d"}, objects["Service", pod]["metadata"]["annotations"])
             self.assertIn(pod, objects["Service", pod]["spec"]["selector"].values())
 
+    def test_chart_hosts_the_group_on_request(self):
+        command = f"helm template sc {ROOT}/deploy/helm --set image=i:1"
+        self.assertNotIn("host-group", sh(command))
+        self.assertIn("host-group: true", sh(command + ",federation.hostGroup=true"))
+
     def test_chart_keeps_its_webhook(self):
         text = sh(f"helm template sc {ROOT}/deploy/helm --set image=i:1,controller.enabled=true -s templates/controller-webhooks.yaml")
         self.assertIn("helm.sh/resource-policy: keep", text.split("kind: ValidatingWebhookConfiguration")[1])
@@ -190,6 +195,7 @@ class Image(unittest.TestCase):
             "certificates.issuerRef.kind=Issuer": "issuerRef.name is required",
             "controller.gatewayAPI=true": "requires controller.enabled",
             "federation.service.enabled=true,tlsSecret=t": "requires federation.identitySecret",
+            "federation.hostGroup=true,tlsSecret=t": "requires federation.identitySecret",
             "federation.service.enabled=true": "requires federation.domain",
             "federation.service.enabled=true,federation.domain=d": "requires networkPolicy.peers",
             "gateways.a.tokenSecret=k,gateways.a.engine=builtin,gateways.a.image=e": "requires the engine envoy",

@@ -13,6 +13,8 @@ tls: {cert: /etc/supercluster/n1.pem, key: /etc/supercluster/n1.key, client-ca: 
 # These two must be the same on every node of a region and different in each region.
 identity: {dir: /etc/supercluster/identity}
 secrets: {key: /etc/supercluster/secrets.key}
+# Set this on every node to store namespaces with `survive: region`. The nodes then also reach each other at listen.federation.
+#federation: {host-group: true}
 # Operators of the other regions can write here through their own region, and can adopt this region's records if it is lost.
 # `ops` is their certificate, and `token:ops` the token that the deployment guide creates for daily work.
 operators: [ops, ops@us, ops@ap, "token:ops@us", "token:ops@ap"]

@@ -10,6 +10,9 @@ tls: {cert: /secrets/tls/tls.crt, key: /secrets/tls/tls.key, client-ca: /secrets
 {{- if include "supercluster.identitySecret" . }}
 identity: {dir: /secrets/identity}
 {{- end }}
+{{- if .Values.federation.hostGroup }}
+federation: {host-group: true}
+{{- end }}
 {{- if (.Values.auditStorage).size }}
 audit: {dir: /var/log/supercluster/audit}
 {{- end }}

@@ -1,3 +1,6 @@
+{{- if and .Values.federation.hostGroup (not (include "supercluster.identitySecret" .)) }}
+{{- fail "federation.hostGroup requires federation.identitySecret: a region without an identity does not open the federation port" }}
+{{- end }}
 {{- $service := .Values.federation.service | default dict }}
 {{- if $service.enabled }}
 {{- $type := $service.type | default "LoadBalancer" }}

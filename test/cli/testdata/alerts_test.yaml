@@ -438,3 +438,27 @@ tests:
         exp_samples:
           - {labels: '{alertname="WebhookMissedChanges"}', value: 1}
       - {eval_time: 85m, expr: *firing}
+
+  - name: a replica of the group stops, then a region is lost, then the majority
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_group_available{job="dc1",instance="n1"}', values: '1x29 0x9 1x10'}
+      - {series: 'supercluster_group_available{job="dc1",instance="n2"}', values: '1x4 0x9 1x14 0x9 1x10'}
+      - {series: 'supercluster_group_survives_loss{job="dc1",instance="n1"}', values: '1x19 0x19 1x10'}
+      - {series: 'supercluster_federation_problems{job="dc1",instance="n1",code="survival-degraded"}', values: '_x20 1x9 stale'}
+    promql_expr_test:
+      - {eval_time: 8m, expr: *firing}
+      - eval_time: 12m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="GroupReplicaUnavailable"}', value: 1}
+      - {eval_time: 23m, expr: *firing}
+      - eval_time: 27m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="GroupDegraded"}', value: 1}
+      - eval_time: 38m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="GroupNoMajority"}', value: 1}
+      - {eval_time: 42m, expr: *firing}

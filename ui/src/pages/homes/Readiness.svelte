@@ -8,6 +8,7 @@
   import Message from "../../components/Message.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
+  import Survival from "../overview/Survival.svelte";
 
   const report = query(() => api.get<GetReadinessResponse>("/region-readiness"), { poll: 15_000 });
 
@@ -25,7 +26,8 @@
 </script>
 
 <Load query={report}>
-  {#snippet children({ regions })}
+  {#snippet children({ regions, group })}
+    {#if group}<Survival {group} />{/if}
     {#each regions as { region, error, backup_error } (region)}
       {#if error}
         <p class="note warning">

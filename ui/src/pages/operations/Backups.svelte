@@ -61,7 +61,10 @@
             <code><Name value={row.to} /></code>
             {#if schedule}<div><small class="muted">{plan(schedule)}</small></div>{/if}
           </td>
-          <td><Time value={row.covered_until} /></td>
+          <td>
+            <Time value={row.covered_until} />
+            {#if row.group}<div><small class="muted">Group: <Time value={row.group.covered_until} /></small></div>{/if}
+          </td>
           <td><Time value={row.last_full} absent="never" /></td>
           <td class="number">{row.last_full ? bytes(row.size) : "–"}</td>
           <td class="actions">

@@ -1,6 +1,7 @@
 <!-- Draws regions and their links. A link that is not up differs in shape and text, not only in colour. -->
 <script lang="ts">
   import { count, duration } from "../../components/format";
+  import { complete, votersText } from "./group";
   import { cardHeight, layOut } from "./layout";
   import { linkTones, maxLag, type MapLink, type MapRegion, type Topology } from "./topology";
   import { arrowsOf, rate, type Traffic } from "./traffic";
@@ -76,6 +77,14 @@
             <path class="gauge" d="M12 40.5h{(cardWidth - 24) * (1 - room.remaining / room.capacity)}" />
           {/if}
         </g>
+        {#if region.member}
+          {@const text = votersText(region.member)}
+          {@const half = Math.min(8 + text.length * 2.7, cardWidth / 2)}
+          <g class="voters {complete(region.member) ? 'good' : 'bad'}" transform="translate({x} {y - cardHeight / 2})">
+            <rect x={-half} y="-10" width={2 * half} height="16" rx="8" />
+            <text y="1.5">{text}</text>
+          </g>
+        {/if}
       {/each}
     </svg>
   {/if}
@@ -138,6 +147,15 @@
   }
   .flow text {
     fill: var(--accent);
+    font-weight: 600;
+  }
+  .voters rect {
+    fill: var(--soft);
+    stroke: var(--tone);
+  }
+  .voters text {
+    fill: var(--tone);
+    font-size: 10px;
     font-weight: 600;
   }
   .self .gauge {

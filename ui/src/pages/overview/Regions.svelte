@@ -9,6 +9,7 @@
   import { href, route, setParams } from "../../shell/router.svelte";
   import RegionMap from "./RegionMap.svelte";
   import RegionTraffic from "./RegionTraffic.svelte";
+  import Survival from "./Survival.svelte";
   import { linkTones, type Topology } from "./topology";
   import { readTraffic } from "./traffic";
 
@@ -49,6 +50,7 @@
       {:else}
         <div class="stack">
           <RegionMap {topology} {traffic} />
+          {#if topology.group}<Survival group={topology.group} />{/if}
           {#if cut.length}
             <p class="note bad">
               <strong>Cut:</strong>

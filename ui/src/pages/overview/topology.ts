@@ -1,5 +1,5 @@
 // Derives the regions and links that this region knows of from its federation status.
-import type { GetFederationResponse, Peer, ReachRow, RegionReach } from "../../api/types";
+import type { GetFederationResponse, GroupMember, GroupStatus, Peer, ReachRow, RegionReach } from "../../api/types";
 import type { Tone } from "../../components/Badge.svelte";
 import { seconds } from "../../components/format";
 
@@ -17,6 +17,8 @@ export interface MapRegion {
   roundTrip?: number;
   /** The age of this region's copy of its records, in seconds. */
   lag?: number;
+  /** Its part of the group that stores the surviving namespaces. */
+  member?: GroupMember;
 }
 
 export interface MapLink {
@@ -32,6 +34,7 @@ export interface Topology {
   links: MapLink[];
   /** The number of states that need an operator. */
   problems?: number;
+  group?: GroupStatus;
 }
 
 // In seconds. The first two are the server's thresholds for "suspect" and "away".
@@ -55,20 +58,22 @@ export const reachOf = (status: GetFederationResponse, peer: Peer): RegionReach 
 export const alone = (name: string): Topology => ({ regions: [{ id: "", name, self: true, state: "up" }], links: [] });
 
 export function topologyOf(status: GetFederationResponse): Topology {
-  const [self] = alone(status.region?.name ?? "").regions;
+  const { group } = status;
+  const memberWith = (id?: string) => group?.members.find(({ region_id }) => region_id === id);
+  const self = { ...alone(status.region?.name ?? "").regions[0], member: memberWith(status.region?.id) };
   const peers = status.peers
     .map((peer): MapRegion => {
       const reach = reachOf(status, peer);
       const state = linkState(peer, reach);
       const { id = "", name = "" } = peer.region ?? {};
       const roundTrip = state === "up" ? seconds(reach?.round_trip) : undefined;
-      return { id, name, self: false, state, roundTrip, lag: seconds(peer.age) };
+      return { id, name, self: false, state, roundTrip, lag: seconds(peer.age), member: memberWith(id) };
     })
     .sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   const own = peers.map((to) => ({ from: self, to, state: to.state, roundTrip: to.roundTrip }));
   const rows = new Map(status.reachability?.rows.map((row) => [row.region_id, row]));
   const others = peers.flatMap((from, i) => peers.slice(i + 1).flatMap((to) => reported(rows, from, to)));
-  return { regions: [self, ...peers], links: [...own, ...others] };
+  return { regions: [self, ...peers], links: [...own, ...others], group };
 }
 
 /** Returns the link between two other regions, if one of them has reported it. */
