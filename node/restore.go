@@ -41,7 +41,8 @@ func Restore(
 	return r, warnings, err
 }
 
-// RestoreGroup makes a stopped server the only founder of a new history of the group that it hosts. read is as for Restore.
+// RestoreGroup makes a server, which may be running, the only founder of a new history of the group that it hosts.
+// read is as for Restore.
 func RestoreGroup(c config.Server, read func(region.RestoreConfig) (region.Restored, error)) (r region.Restored, err error) {
 	if err := c.Check(); err != nil {
 		return r, err
@@ -57,10 +58,5 @@ func RestoreGroup(c config.Server, read func(region.RestoreConfig) (region.Resto
 	case roster.Role(c.Role) == roster.Replica:
 		return r, fault.Field("role", "is replica, and such a server never votes").WithHint("restore the group on another server")
 	}
-	lock, err := region.LockStopped(c.DataDir)
-	if err != nil {
-		return r, err
-	}
-	defer lock.Close()
 	return group.Restore(filepath.Join(c.DataDir, region.GroupDir), c.Node, identity.RegionID, read)
 }

@@ -2,7 +2,6 @@ package region
 
 import (
 	"cmp"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -21,12 +20,9 @@ const (
 	GroupReplicaPrefix = "replica-"
 )
 
-// LockStopped keeps a server from starting on a data directory. It fails if one is running.
-func LockStopped(dataDir string) (io.Closer, error) { return node.Lock(dataDir) }
-
 // StoppedGroupReplica returns the data directory of the newest replica of a group that has run in a stopped server.
 func StoppedGroupReplica(dataDir string) (string, error) {
-	lock, err := LockStopped(dataDir)
+	lock, err := node.Lock(dataDir)
 	if err != nil {
 		return "", err
 	}

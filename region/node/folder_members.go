@@ -165,3 +165,6 @@ func joinUnfinished(dir string) error {
 	}
 	return nil
 }
+
+// JoinBegun reports whether a folder has the claim of a join that Join can continue.
+func JoinBegun(dir string) bool { return joinUnfinished(dir) != nil }

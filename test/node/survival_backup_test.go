@@ -76,17 +76,18 @@ func TestSurvival_RestoreWithoutMajority(t *testing.T) {
 	}
 	all[0].shows("doctor", "survival-no-majority")
 	all[0].groupBackup("--level local")
-	if err := all[0].restoreGroup(file); !fault.Is(err, fault.Conflict) {
-		t.Fatalf("a restore beside a running server: %v", err)
+	regional := t.TempDir()
+	all[0].do("backup create --out %s", regional)
+	wrong, _ := filepath.Glob(filepath.Join(regional, "*"))
+	if err := all[0].restoreGroup(wrong[0]); !fault.Is(err, fault.Conflict) {
+		t.Fatalf("a restore of the group from a backup of the region: %v", err)
 	}
 	for range 2 { // the second restore must also pass the revisions of the first
-		all[0].restart(func() {
-			if err := all[0].restoreGroup(file); err != nil {
-				t.Fatal(err)
-			}
-		})
+		if err := all[0].restoreGroup(file); err != nil {
+			t.Fatal(err)
+		}
 		all[0].shows("kv get k", "backed-up")
-		revision := all[0].putKey("after", "restore")
+		revision := all[0].putKey("k", "restored")
 		if revision <= seen {
 			t.Fatalf("revision %d follows %d", revision, seen)
 		}
@@ -95,7 +96,7 @@ func TestSurvival_RestoreWithoutMajority(t *testing.T) {
 	all[0].shows("region readiness", "survival-fenced")
 	all[0].shows("region unfence --group --dry-run", "cannot be counted: dc")
 	all[0].succeeds("region unfence --group --yes")
-	all[0].shows("config get c --consistency home", "healed")
+	all[0].shows("config get c --level home", "healed")
 	all[0].succeeds("config put c new")
 
 	// Together, the lost regions have the majority of the old history.
@@ -106,7 +107,7 @@ func TestSurvival_RestoreWithoutMajority(t *testing.T) {
 	}
 	for _, r := range all {
 		r.succeeds("kv get k")
-		if got := strings.TrimSpace(r.do("kv get k")); got != "backed-up" {
+		if got := strings.TrimSpace(r.do("kv get k")); got != "restored" {
 			t.Errorf("%s has %q", r.Config.Region, got)
 		}
 		r.shows("config get c", "new")
@@ -124,6 +125,9 @@ func TestSurvival_RestoreBesideMajority(t *testing.T) {
 	all[1].putKey("k", "backed-up")
 	file := all[1].groupBackup("")
 	all[1].restart(func() {
+		if dir, err := region.StoppedGroupReplica(all[1].Config.DataDir); err != nil || !strings.Contains(dir, "replica-") {
+			t.Fatalf("the replica of a stopped server is %q: %v", dir, err)
+		}
 		all[0].succeeds("config put c healed")
 		all[0].putKey("k", "lost")
 		all[2].shows("config get c", "healed")
@@ -133,7 +137,7 @@ func TestSurvival_RestoreBesideMajority(t *testing.T) {
 	})
 	for _, r := range all {
 		r.shows("kv get k", "backed-up")
-		r.shows("config get c --consistency home", "healed")
+		r.shows("config get c --level home", "healed")
 		r.succeeds("config put d " + r.Config.Region)
 		r.awaitGroup()
 	}

@@ -63,7 +63,7 @@ func (h *history) hear(tunnel *link.Tunnel) (purpose byte, same bool, err error)
 }
 
 // withTransport opens the tunnels of a group and calls use, unless a reachable server knows of a later history. The context of
-// use ends when one does.
+// use ends when one does, or when the group is restored on this server.
 func (h *Host) withTransport(ctx context.Context, doc *pb.Region, use func(context.Context, transport) error) error {
 	f := h.folderOf(doc.GetId())
 	number, err := f.latestHistory()
@@ -79,8 +79,10 @@ func (h *Host) withTransport(ctx context.Context, doc *pb.Region, use func(conte
 			if err == nil {
 				err = f.sync()
 			}
-			if ctx.Err() == nil {
-				h.cfg.Log.Warn("the group was restored on another server; joining it again", "restored", time.Unix(0, later), "error", err)
+			if err != nil {
+				h.cfg.Log.Error("the group was restored on another server, and this one cannot record that", "error", err)
+			} else if ctx.Err() == nil {
+				h.cfg.Log.Warn("the group was restored on another server; joining it again", "restored", time.Unix(0, later))
 			}
 		},
 	}}
@@ -96,6 +98,14 @@ func (h *Host) withTransport(ctx context.Context, doc *pb.Region, use func(conte
 	tasks.Go(func() {
 		for number > 0 && lifecycle.Sleep(ctx, announceEvery) {
 			t.compare(ctx, doc)
+		}
+	})
+	tasks.Go(func() {
+		for lifecycle.Sleep(ctx, reviewEvery) {
+			if latest, _ := f.latestHistory(); latest > number {
+				h.cfg.Log.Warn("the group was restored; replacing the replica", "restored", time.Unix(0, latest))
+				stop()
+			}
 		}
 	})
 	return use(ctx, t)

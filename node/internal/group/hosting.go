@@ -17,6 +17,7 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region"
 	"supercluster/region/backup"
+	"supercluster/region/node"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"
@@ -79,11 +80,11 @@ func (h *Host) resume(ctx context.Context, doc *pb.Region, t transport, founds b
 		created = all[len(all)-1]
 	}
 	id, err := region.StoredID(f.replicaDir(created))
-	if err == nil && id == [16]byte{} && !founds {
+	if !founds && (err == nil && id == [16]byte{} || fault.Is(err, fault.Conflict) && node.JoinBegun(f.replicaDir(created))) {
 		err = h.join(ctx, doc, t, f.replicaDir(created))
 	}
 	if err == nil {
-		err = h.run(ctx, doc, t, created, founds && len(all) == 0)
+		err = h.run(ctx, doc, t, created, founds && len(all) == 0 && t.history.number == 0)
 	}
 	if ctx.Err() == nil && !founds && (fault.Is(err, fault.Corrupt) || fault.Is(err, fault.Conflict)) {
 		h.cfg.Log.Warn("the replica of the group cannot continue; joining again", "reason", err)

@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,8 +13,10 @@ import (
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/fileowner"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region"
+	"supercluster/region/node"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/secrets/ca"
@@ -28,18 +31,24 @@ const (
 	restoreGap = 1_000_000_000
 )
 
-// Restore makes a stopped server the only founder of a new history of its group. dir is Config.Dir, and host the ID of the
-// server's region. read chooses the backup, as for a region. Earlier replicas are left in place.
-func Restore(dir, node string, host [16]byte, read func(region.RestoreConfig) (region.Restored, error)) (region.Restored, error) {
+// Restore makes a server the only founder of a new history of its group. dir is Config.Dir, and host the ID of the
+// server's region. read chooses the backup, as for a region. Earlier replicas are left in place. A server that is running
+// notices the new history by itself.
+func Restore(dir, server string, host [16]byte, read func(region.RestoreConfig) (region.Restored, error)) (region.Restored, error) {
 	f, id, err := onlyIdentity(dir)
 	if err != nil {
 		return region.Restored{}, err
 	}
+	lock, err := f.lockForRestore()
+	if err != nil {
+		return region.Restored{}, err
+	}
+	defer lock.Close()
 	latest, err := f.latestHistory()
 	if err != nil {
 		return region.Restored{}, err
 	}
-	staging, number, name := folder(filepath.Join(string(f), stagingDir)), successor(latest), roster.InZone(node, idText(host))
+	staging, number, name := folder(filepath.Join(string(f), stagingDir)), successor(latest), roster.InZone(server, idText(host))
 	if err := os.RemoveAll(string(staging)); err != nil {
 		return region.Restored{}, err
 	}
@@ -57,6 +66,18 @@ func Restore(dir, node string, host [16]byte, read func(region.RestoreConfig) (r
 		return restored, err
 	}
 	return restored, f.sync()
+}
+
+// lockForRestore excludes other restores, and users whose files the server could not use.
+func (f folder) lockForRestore() (io.Closer, error) {
+	info, err := os.Stat(string(f))
+	if err != nil {
+		return nil, err
+	}
+	if user, _, known := fileowner.Of(info); known && user != os.Geteuid() {
+		return nil, fault.New(fault.Invalid, "%s is owned by user %d", f, user).WithHint("run this command as the server's user")
+	}
+	return node.Lock(string(f))
 }
 
 // onlyIdentity returns the group whose identity files a server has.

@@ -42,8 +42,8 @@ from its peers the records that it exported after the backup, and then starts a 
 ` + "`federation status`" + ` shows which records were recovered and which were not.
 
 With --group, the command restores the group that stores the surviving namespaces, after it has lost its majority. Run
-it on one stopped server only. That server becomes the only voter, and the others replace their replicas when they reach
-it. Writes that the backup lacks are lost.`,
+it on one server only, which can be running. That server becomes the only voter, and the others replace their replicas
+when they reach it. Writes that the backup lacks are lost.`,
 		Example: `  supercluster backup verify dc1.scbackup
   supercluster backup restore dc1.scbackup --config n1.yaml
   supercluster backup restore s3://backups/dc1 --config n1.yaml --age-key backup.key --at 2026-05-01T10:00:00Z

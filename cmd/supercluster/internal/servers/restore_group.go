@@ -37,7 +37,7 @@ func restoreGroup(cmd *cobra.Command, read backupReader, c config.Server, file, 
 	_, err = fmt.Fprintf(out, `restored %s (%s) at revision %d into %s, with node %s as its only voter
 
 Next:
-  1. start this server, and restore no other; they join by themselves: supercluster server --config %s
+  1. restore no other server; they join by themselves. If this one is stopped, start it: supercluster server --config %s
   2. check what was recovered from the regions: supercluster federation status --group
   3. if a region will not return soon, stop waiting for it: supercluster region unfence --group
 `, h.Region, h.RegionID, h.Revision, c.DataDir, c.Node, file)
