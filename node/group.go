@@ -29,7 +29,7 @@ func newGroupHost(e env, peers *federation.Federation) (*group.Host, feature) {
 		},
 	})
 	return host, feature{
-		err: host.Measure(e.meter("group")),
+		err:   host.Measure(e.meter("group")),
 		parts: []lifecycle.Part{{Name: "group", Run: host.Run, StopWithin: 30 * time.Second}},
 		rpcs:  rpcs{noderpc.GroupConsent: host.HandleConsent},
 		api:   func(c *server.Config) { c.Survival, c.Group = host, host },

@@ -32,10 +32,10 @@ type backupText struct {
 	Size   int64          `json:"size"`
 	Backup *backup.Header `json:"backup,omitempty"`
 	// Group is set if the backup is of a group, and not of a region.
-	Group bool `json:"group,omitempty"`
-	Rows   uint64         `json:"rows"`
-	Bytes  uint64         `json:"bytes"`
-	Hash   string         `json:"state_hash,omitempty"`
+	Group bool   `json:"group,omitempty"`
+	Rows  uint64 `json:"rows"`
+	Bytes uint64 `json:"bytes"`
+	Hash  string `json:"state_hash,omitempty"`
 	// ContentHash is that of every node of a region that begins with the backup; known when all of it was read.
 	ContentHash string `json:"content_hash,omitempty"`
 	// State is `verified`, `whole` (it has its end; not checked), or what is wrong.
