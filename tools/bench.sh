@@ -12,7 +12,7 @@ mkdir -p .tools/bench
 
 names=("$name") programs=(./run)
 case $name in
-write | batch | read | etcd | client | start) programs+=(./peer/etcd ./peer/echo) ;;
+write | batch | read | etcd | survival | client | start) programs+=(./peer/etcd ./peer/echo) ;;
 registry | secrets | mesh | redirect | fleet | replicas | release | traffic | features | builtin | guard | waf | policies) ;;
 *) programs+=(./peer/...) ;;
 esac

@@ -90,6 +90,7 @@ func benchmarks() []benchmark {
 		{"waf", "the firewall: requests against none, and what it refuses", benchWAF, wafRules},
 		{"policies", "the built-in proxy on one core: each policy against none, and the firewall against NGINX with ModSecurity", benchPolicies, policyRules},
 		{"federation", "a change until other regions show it, over shaped lines, against etcdctl make-mirror", benchFederation, federationRules},
+		{"survival", "a namespace with survive: region, against etcd over the same links; needs root", benchSurvival, survivalRules},
 		{"client", "the client libraries; cached reads, which use no network, are compared with network reads from etcd and Redis", benchClient, clientRules},
 		{"secrets", "the Vault API with the audit log on, against Vault with Raft storage and a file audit device", benchSecrets, secretRules},
 		{"batch", "puts through one Go client from 256 goroutines, against etcd's Go client, which does not batch", benchClientPuts, clientPutsRules},
