@@ -80,7 +80,8 @@ const (
 
 // answerCalls answers the calls of a peer on a stream. It leaves room for refusing forwarded calls above the limit without delaying other calls.
 func (f *Federation) answerCalls(ctx context.Context, peer link.Peer, s *link.Stream) error {
-	return rpc.Serve(ctx, s, maxCalls+f.forwardLimit()+relay.MaxPassing, func(ctx context.Context, method rpc.Method, payload []byte) ([]byte, error) {
+	limit := maxCalls + f.forwardLimit() + relay.MaxPassing
+	return rpc.Serve(ctx, s, limit, func(ctx context.Context, method rpc.Method, payload []byte) ([]byte, error) {
 		return f.answer(ctx, peer.Region, method, payload)
 	})
 }

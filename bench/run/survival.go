@@ -49,7 +49,8 @@ func startStretched(ctx context.Context, opt options) (*stretched, error) {
 	s := &stretched{f}
 	s.shape(survivalRoundTrip, 0)
 	if err = f.JoinMembers(ctx); err == nil {
-		_, err = pb.NewTenantServiceClient(f.Regions[0].Conns[0]).CreateNamespace(ctx, &pb.CreateNamespaceRequest{Namespace: &pb.Namespace{Name: "other"}})
+		other := &pb.CreateNamespaceRequest{Namespace: &pb.Namespace{Name: "other"}}
+		_, err = pb.NewTenantServiceClient(f.Regions[0].Conns[0]).CreateNamespace(ctx, other)
 	}
 	if err != nil {
 		s.close()
@@ -76,7 +77,8 @@ func (s *stretched) etcdClientsAt(site, address string, members []*procs.Process
 	server := &etcdServer{members: members}
 	for range conns {
 		c, err := clientv3.New(clientv3.Config{
-			Endpoints: []string{address}, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(fleet.PlaceOf(s.WAN, site).Dial)},
+			Endpoints: []string{address}, Logger: zap.NewNop(),
+			DialOptions: []grpc.DialOption{grpc.WithContextDialer(fleet.PlaceOf(s.WAN, site).Dial)},
 		})
 		if err != nil {
 			return server, err
@@ -96,7 +98,8 @@ func (s *stretched) groupLeader(ctx context.Context) (*etcdServer, error) {
 	if err != nil || region != home.Name {
 		return &etcdServer{}, cmp.Or(err, fmt.Errorf("region %s leads the group", region))
 	}
-	return s.etcdClientsAt(home.Name, home.Etcd[slices.Index(home.Nodes, node)], slices.Concat(home.Servers, s.Regions[1].Servers, s.Regions[2].Servers))
+	servers := slices.Concat(home.Servers, s.Regions[1].Servers, s.Regions[2].Servers)
+	return s.etcdClientsAt(home.Name, home.Etcd[slices.Index(home.Nodes, node)], servers)
 }
 
 // stretchedEtcd starts two members of etcd in each of two sites and one in the third, and makes the first one the leader.
@@ -113,7 +116,8 @@ func (s *stretched) stretchedEtcd(ctx context.Context, opt options) (*etcdServer
 		name := fmt.Sprint("m", i)
 		endpoints = append(endpoints, etcdClient(s.WAN, siteOf(i), i))
 		if err := s.WAN.Inside(siteOf(i), func() error {
-			p, err := s.Group.Start("etcd-"+name, filepath.Join(opt.peers, "etcd"), "-name", name, "-data-dir", filepath.Join(s.Group.Dir, "etcd-"+name),
+			p, err := s.Group.Start("etcd-"+name, filepath.Join(opt.peers, "etcd"), "-name", name,
+				"-data-dir", filepath.Join(s.Group.Dir, "etcd-"+name),
 				"-client", "http://"+endpoints[i], "-peer", peer(i), "-cluster", strings.Join(cluster, ","))
 			members = append(members, p)
 			return err

@@ -67,7 +67,8 @@ func TestSurvival_LosesAnyRegion(t *testing.T) {
 		}
 		next.succeeds("kv put without/" + name + " key")
 		last.succeeds("config put without/" + name + " placed")
-		if got := last.do("kv get from/%s", name) + next.do("config get from/%s --level home", name); strings.Join(strings.Fields(got), "") != "keyplaced" {
+		got := last.do("kv get from/%s", name) + next.do("config get from/%s --level home", name)
+		if strings.Join(strings.Fields(got), "") != "keyplaced" {
 			t.Errorf("the last writes of %s are %q", name, got)
 		}
 		next.shows("federation status -o json", "survival-degraded")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -159,7 +160,8 @@ func (a report) explain(err error, region string) error {
 func (c *change) move(ctx context.Context, to [16]byte) error {
 	prefixes, err := prefixesOf(c.replica, c.space)
 	for i := 0; err == nil && i < len(prefixes); i++ {
-		progress, failed := c.federation.Adopter().Move(ctx, adoption.MoveOrder{Space: c.space, Prefix: prefixes[i], To: to, Principal: c.Principal})
+		order := adoption.MoveOrder{Space: c.space, Prefix: prefixes[i], To: to, Principal: c.Principal}
+		progress, failed := c.federation.Adopter().Move(ctx, order)
 		if err = failed; err == nil && !progress.GetDone() {
 			err = fault.New(fault.Busy, "%s", progress.GetWaiting())
 		}
@@ -171,7 +173,7 @@ func prefixesOf(r *replica, in adoption.Space) (prefixes []string, err error) {
 	err = read(r.store, func(rows state.Reader) error {
 		federated, _, err := state.ReadFederated(rows, in.Tenant, in.Namespace)
 		for _, p := range federated.Placements {
-			prefixes = append(prefixes, string([]byte(p.Prefix)))
+			prefixes = append(prefixes, strings.Clone(p.Prefix))
 		}
 		return err
 	})
