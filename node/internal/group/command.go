@@ -237,7 +237,7 @@ func (c *command) checkHomes() error {
 
 // checkRegions asks all regions of the tenant whether they can hold the namespace, and the members whether they host the group.
 func (c *command) checkRegions(ctx context.Context, members []string) error {
-	q := question{Namespace: c.ns.Namespace, Federated: c.federated}
+	q := question{Tenant: c.ns.Tenant, Namespace: c.ns.Namespace, Federated: c.federated}
 	for _, id := range append(membersOf(c.cfg.Federation, c.space.Tenant), idOf(c.self)) {
 		var answer report
 		var err error

@@ -63,7 +63,7 @@ type change struct {
 	*replica
 	setting
 	space adoption.Space
-	name  string
+	name  registry.NamespaceKey
 }
 
 func (r *replica) step(ctx context.Context, ns registry.NamespaceKey) error {
@@ -71,7 +71,7 @@ func (r *replica) step(ctx context.Context, ns registry.NamespaceKey) error {
 	if err != nil {
 		return err
 	}
-	c := change{replica: r, setting: all.namespaces[ns], name: ns.Namespace}
+	c := change{replica: r, setting: all.namespaces[ns], name: ns}
 	before, exists := c.setting, false
 	if c.space.Tenant, c.space.Namespace, exists = r.views.View().NamespaceIDs(ns.Tenant, ns.Namespace); !exists {
 		return fault.New(fault.NotFound, "the group does not have the namespace")
@@ -131,7 +131,7 @@ func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error
 		}
 	}
 	for _, id := range members {
-		answer, failed := ask(ctx, c.federation, id, c.space.Tenant, question{Namespace: c.name, Epoch: c.ID})
+		answer, failed := ask(ctx, c.federation, id, c.space.Tenant, question{Tenant: c.name.Tenant, Namespace: c.name.Namespace, Epoch: c.ID})
 		if failed = answer.explain(failed, c.federation.Homes().Name(id)); final(failed) {
 			return 0, failed
 		}

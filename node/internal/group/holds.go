@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -21,6 +22,8 @@ import (
 
 // question is what a region or a group asks a member of a tenant about one namespace. With an epoch, it asks for a hold.
 type question struct {
+	// Tenant is the name that the tenant has for the asker.
+	Tenant    string `json:"tenant"`
 	Namespace string `json:"namespace"`
 	Epoch     uint64 `json:"epoch,omitempty"`
 	// Federated is set if the asking region federates the namespace already.
@@ -89,6 +92,8 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 	name, _ := h.cfg.Views.View().TenantName(tenant)
 	_, namespace, ok := h.cfg.Views.View().NamespaceIDs(name, q.Namespace)
 	switch federated := ok && h.cfg.Federation.Homes().Federated(tenant, namespace); {
+	case name != q.Tenant: // keys are found by name, so they would be those of another tenant
+		answer.Obstacle = fmt.Sprintf("tenant %q has the name %q, and a group requires the same name in all regions", q.Tenant, name)
 	case !federated && (q.Epoch != 0 || q.Federated):
 		return answer, waiting("region %s does not federate namespace %q yet; if it has its own namespace of that name, "+
 			"run `supercluster namespace federate` there", h.name(h.self), q.Namespace)
