@@ -95,7 +95,7 @@ func (f *Federation) Removed() bool { return f != nil && f.removed.Load() }
 // WatchRemoval asks the peers whether they have removed this region, while none of them responds. It returns when ctx ends.
 func (f *Federation) WatchRemoval(ctx context.Context) error {
 	for turn := 0; lifecycle.Sleep(ctx, time.Second); turn++ {
-		peers, _ := f.peers.List()
+		peers, _ := f.peers.Locations()
 		reached := slices.ContainsFunc(peers, func(p *peering.Peer) bool { return !f.Reach().Of(p.ID).Frozen() })
 		if len(peers) == 0 || reached && !f.gate.Unverified() {
 			f.removed.Store(false)

@@ -26,7 +26,7 @@ const (
 // it has none. It runs for every write, and reads only memory.
 func (h Homes) Isolation() string {
 	f := h.f
-	peers, _ := f.peers.List()
+	peers, _ := f.peers.Locations()
 	if len(peers) == 0 {
 		return ""
 	}

@@ -44,7 +44,7 @@ func (f *Federation) outageProblems(r state.Reader) (all []*pb.FederationProblem
 	if leads, _ := f.here.Store.Leads(); !leads || f.Removed() {
 		return nil, nil
 	}
-	peers, _ := f.peers.List()
+	peers, _ := f.peers.Locations()
 	reachability := f.reach.Message()
 	for _, peer := range peers {
 		_, retired, err := state.Get(r, peering.RetirementKey(peer.ID), 0)

@@ -116,6 +116,9 @@ func validNamespace(m *pb.Namespace) error {
 	if err := valid.UnreservedLabel("namespace.name", m.GetName()); err != nil {
 		return err
 	}
+	if m.GetSurvive() != pb.Survive_SURVIVE_REGION && (len(m.GetRegions()) > 0 || m.GetWitness() != "") {
+		return fault.Field("namespace.survive", "must be region if regions or witness is set")
+	}
 	return valid.Text("namespace.description", m.GetDescription(), MaxDescription)
 }
 

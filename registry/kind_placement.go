@@ -93,7 +93,7 @@ func (v *View) homeNamed(name string) ([16]byte, error) {
 	if err := v.CheckRegionName(name); err != nil {
 		return [16]byte{}, err
 	}
-	r, ok := v.RegionNamed(name)
+	r, ok := v.HomeNamed(name)
 	if !ok {
 		e := fault.New(fault.NotFound, "there is no region %q", name).WithHint("`supercluster region peer ls` lists the regions")
 		e.Field = field
@@ -150,7 +150,7 @@ func showPlacement(v *View, in NamespaceKey, r *record.Record) proto.Message {
 	if v == nil {
 		return m
 	}
-	if home, ok := v.RegionNamed(m.GetHome()); ok {
+	if home, ok := v.HomeNamed(m.GetHome()); ok {
 		m.Home = home.Name
 	} else if own, ok := v.Tenant(DefaultTenant); ok && own.GetUid() == m.GetHome() { // it has the id of its region
 		m.Home = v.region

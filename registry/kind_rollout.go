@@ -72,6 +72,11 @@ func stage(v *View, t *record.Txn, atOnce bool) error {
 		t.Then = append(t.Then, remove(rolloutKey(key)))
 		return nil
 	}
+	if v.ofGroup() {
+		return fault.Field(key.Kind.Name()+".rollout", "is not supported in namespace %q, which survives the loss of its region: "+
+			"the proxies of a region cannot try a version that only the group has", in.Namespace).
+			WithHint("remove `rollout`, or apply the policy with `supercluster apply --at-once`")
+	}
 	if exists && stable.Target != in.targetOf(p.GetTarget()) {
 		return fault.Field(key.Kind.Name()+".target", "is currently %s, and a rollout cannot change it", stable.Target).
 			WithHint("create a policy with a different name for the new target, or apply this policy with `supercluster apply --at-once`")

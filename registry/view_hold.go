@@ -3,6 +3,7 @@ package registry
 import (
 	"slices"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 )
 
@@ -18,8 +19,26 @@ func (v *View) Hold(in NamespaceKey) uint64 {
 }
 
 // PeersWithGroup reports whether another region is a group.
-func (v *View) PeersWithGroup() bool {
-	return slices.ContainsFunc(v.regions.all, func(r *RegionView) bool { return r.Region.GetGroup() != nil && !r.IsLocal() })
+func (v *View) PeersWithGroup() bool { return len(v.regions.places) < len(v.regions.all) }
+
+// HomeNamed is RegionNamed for the home of a placement, which can also be a group.
+func (v *View) HomeNamed(name string) (*RegionView, bool) {
+	r, ok := v.regions.named[name]
+	return r, ok
+}
+
+// Group returns the peer with an ID if it is a group.
+func (v *View) Group(id [16]byte) (*RegionView, bool) {
+	if r, ok := v.regions.ids[id]; ok && r.IsGroup() {
+		return r, true
+	}
+	return nil, false
+}
+
+// ofGroup reports whether this is the view of a group's own store.
+func (v *View) ofGroup() bool {
+	self, _ := v.regions.alias(record.ScopeRegion)
+	return self.Region.GetGroup() != nil
 }
 
 // setHold applies the setting of a hold, and returns false for other settings. Epoch 0 removes the hold.
@@ -32,4 +51,17 @@ func (s *step) setHold(name string, epoch uint64) bool {
 	s.next.holds += int(min(epoch, 1)) - int(min(p.hold, 1))
 	p.hold, s.changes.Tenancy = epoch, true
 	return true
+}
+
+// HasSurvival reports whether a namespace, as a server shows it, has the setting that a document asks for.
+func HasSurvival(current, wanted *pb.Namespace) bool {
+	survives := current.GetSurvive() == pb.Survive_SURVIVE_REGION
+	switch {
+	case wanted.GetSurvive() != pb.Survive_SURVIVE_REGION:
+		return wanted.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED || !survives
+	case len(wanted.GetRegions()) == 0:
+		return survives && (wanted.GetWitness() == "" || wanted.GetWitness() == current.GetWitness())
+	}
+	return survives && wanted.GetWitness() == current.GetWitness() &&
+		slices.Equal(slices.Sorted(slices.Values(wanted.GetRegions())), current.GetRegions())
 }

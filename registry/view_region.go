@@ -33,11 +33,15 @@ type RegionView struct {
 // IsLocal reports whether it is this region.
 func (r *RegionView) IsLocal() bool { return r.Alias == record.ScopeRegion }
 
+// IsGroup reports whether it is another store that is a group. A group is a home, but no location.
+func (r *RegionView) IsGroup() bool { return r.Region.GetGroup() != nil && !r.IsLocal() }
+
 // regions is what the view knows of regions. It is replaced, never changed in place; few records ever touch it.
 type regions struct {
 	self    *RegionView   // this region while it has no record
 	records []*RegionView // by id
 	all     []*RegionView // by alias, each once: of two records with one alias the lower id counts
+	places  []*RegionView // all without the groups
 	named   map[string]*RegionView
 	several map[string][]*RegionView // by names that stand for no region, since several have them
 	ids     map[[16]byte]*RegionView
@@ -83,6 +87,7 @@ func (t *regions) of(records []*RegionView) *regions {
 	n.all = slices.CompactFunc(n.all, func(a, b *RegionView) bool { return a.Alias == b.Alias })
 	n.named, n.several = namesOf(n.all)
 	n.callByID()
+	n.places = slices.DeleteFunc(slices.Clone(n.all), (*RegionView).IsGroup)
 	for _, r := range n.all {
 		if r.Region != nil {
 			n.ids[r.ID] = r
@@ -150,15 +155,17 @@ func (v *View) IsLocalRegion(name string) bool {
 	return ok && r.IsLocal()
 }
 
-// Regions lists the regions that the view knows: this one, then the peers by alias.
-func (v *View) Regions() iter.Seq[*RegionView] { return slices.Values(v.regions.all) }
+// Regions lists the regions that the view knows: this one, then the peers by alias. It omits groups.
+func (v *View) Regions() iter.Seq[*RegionView] { return slices.Values(v.regions.places) }
 
 // RegionNamed finds a region by its id in hex, its name, or one of its aliases, in this order. A name that several regions have stands
 // for none of them, but in a region that has it itself for that one. As long as the records of regions stay as they are, every view
-// gives the same pointer.
+// gives the same pointer. It does not find groups; HomeNamed does.
 func (v *View) RegionNamed(name string) (*RegionView, bool) {
-	r, ok := v.regions.named[name]
-	return r, ok
+	if r, ok := v.regions.named[name]; ok && !r.IsGroup() {
+		return r, true
+	}
+	return nil, false
 }
 
 // CheckRegionName tells that several regions are called by a name; nil: it is that of one, or of none.

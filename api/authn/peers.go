@@ -25,6 +25,8 @@ type PeerCallers struct {
 	MapRole RoleMapper
 	// Shared returns the federated namespaces of a tenant that is shared with a member. It may be nil.
 	Shared func(region [16]byte, tenant uint32) []string
+	// InGroup is set in a group, which has no bindings or tokens. Its callers have only the grant of their region.
+	InGroup bool
 	// Policy returns the current policy of this node.
 	Policy func() *rbac.Policy
 	// CatchUp waits until Policy covers all acknowledged writes.
@@ -47,6 +49,9 @@ const (
 func (p *PeerCallers) Principal(ctx context.Context, f *federation.ForwardedCall) (access.Principal, error) {
 	if err := p.check(f); err != nil {
 		return access.Principal{}, err
+	}
+	if p.InGroup {
+		return p.groupCaller(ctx, f)
 	}
 	if who, restricted, err := p.restrictedCaller(ctx, f); restricted || err != nil {
 		return who, err

@@ -98,6 +98,8 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 		return nil, notHome(&p, home, "that region is not a peer of this region")
 	case c.stays(ctx):
 		return nil, notHome(&p, home, "send the request to that region, or allow forwarding")
+	case showsInstances(c.Request) && isGroup(f.cfg.Views.View(), home):
+		return nil, f.catchUpWithGroup(ctx, &c, &p, home)
 	case p.write != nil && p.txn == nil && p.verb == access.VerbDelete:
 		return &Away{home, p}, nil // what the caller sees here may be a record of this region that stands in the way of the home's
 	}
@@ -224,7 +226,7 @@ func (f *Forwards) forward(ctx context.Context, c *Call, p *placed, home federat
 	if err := f.checkWrites(c.Request, p, home); err != nil {
 		return nil, err
 	}
-	if p.write != nil && c.Wish(ctx) == WishAsk {
+	if p.write != nil && c.Wish(ctx) == WishAsk && !isGroup(f.cfg.Views.View(), home) {
 		e, _ := fault.As(notHome(p, home, "repeat the request without "+WishField+" to forward it to that region"))
 		e.Field = WishField
 		return nil, e

@@ -1,11 +1,14 @@
 package core
 
 import (
+	"context"
 	"encoding/hex"
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/progress"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -40,14 +43,22 @@ func (r *Reads) HomeIsGroup(tenant, namespace uint32) (bool, error) {
 	return err == nil && isGroup(v, home), err
 }
 
+// GroupOf returns the group that is the home of a namespace. It reads no store.
+func (r *Reads) GroupOf(tenant, namespace uint32) (*pb.Group, bool) {
+	v := r.Current()
+	if r.cfg.Homes == nil || !v.PeersWithGroup() {
+		return nil, false
+	}
+	group := groupOf(v, r.cfg.Homes.Home(tenant, namespace, ""))
+	return group, group != nil
+}
+
 // isGroup reports whether a home is another region, and a group.
 func isGroup(v *registry.View, home federation.Home) bool { return groupOf(v, home) != nil }
 
 func groupOf(v *registry.View, home federation.Home) *pb.Group {
-	for r := range v.Regions() {
-		if r.ID == home.Region && !home.Here {
-			return r.Region.GetGroup()
-		}
+	if r, ok := v.Group(home.Region); ok {
+		return r.Region.GetGroup()
 	}
 	return nil
 }
@@ -75,4 +86,35 @@ func (c *Caller) DecideTxn(v *registry.View, req *pb.TxnRequest) error {
 		all = slices.DeleteFunc(all, func(r access.Request) bool { return r.Kind == access.KindKV })
 	}
 	return c.DecideAll(all)
+}
+
+// showsInstances reports whether a read of placed records also depends on instances, which a group does not have.
+func showsInstances(request any) bool {
+	switch request.(type) {
+	case *pb.GetServiceRequest, *pb.ListServicesRequest, *pb.ExplainRouteRequest:
+		return true
+	}
+	return false
+}
+
+// catchUpWithGroup prepares this region to answer a read at level home. It asks the group for its revision, and waits until the
+// local copy has reached it.
+func (f *Forwards) catchUpWithGroup(ctx context.Context, c *Call, p *placed, group federation.Home) error {
+	tracker := f.records.reads.tracker
+	if tracker == nil {
+		return fault.New(fault.Unsupported, "this server cannot wait for the writes of a group")
+	}
+	ctx, cancel := WithDefaultDeadline(ctx, f.cfg.Limits.ReadTimeout)
+	if cancel != nil {
+		defer cancel()
+	}
+	probe := &pb.ListResourcesRequest{Kind: p.kind.Name(), Tenant: *p.tenant, Namespace: *p.namespace, PageSize: 1}
+	resp, err := f.hand(ctx, c, p, group, pb.ResourceService_ListResources_FullMethodName, probe)
+	if err != nil {
+		return err
+	}
+	header, subject := resp.(*pb.ListResourcesResponse).GetHeader(), p.subject(f.cfg.Views.View())
+	subject.Complete = true
+	newest := progress.Write{Region: group.Region, Incarnation: header.GetIncarnation(), Revision: header.GetRevision()}
+	return tracker.AwaitWrite(ctx, newest, subject, []record.Class{p.kind.Row().Class})
 }

@@ -199,7 +199,7 @@ func mayImply(c *Caller, verb access.Verb, ref registry.Ref, m proto.Message) er
 		served := registry.ServedNamespaces(ref.NamespaceKey, g)
 		if i := slices.IndexFunc(served, func(in registry.NamespaceKey) bool { return in.Tenant != ref.Tenant }); i >= 0 {
 			return fault.Field("gateway.serves", "refers to tenant %q, and that name may identify a different tenant in this region", served[i].Tenant).
-				WithHint("send the gateway directly to a server of this region")
+				WithHint("send the gateway directly to a server of this region; a namespace that survives its region cannot have such a gateway")
 		}
 	}
 	return c.DecideAll(Implied(&c.Principal, verb, ref, m))

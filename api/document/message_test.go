@@ -140,7 +140,7 @@ func TestPrepare_Words(t *testing.T) {
 		"{kind: limit, scope: cluster}":                                    `f:1: scope: "cluster" is not one of local, global`,
 
 		"{kind: namespace, deny: 1}": `f:1: unknown field "deny"; the fields of namespace are tenant, name, description, ` +
-			"unrestricted_vault_grants",
+			"unrestricted_vault_grants, survive, regions, witness",
 
 		"{kind: config, value: {a: 1}}":     "f:1: value must be a single value, not a mapping: to use it as text, quote it or write it as a block after `|`",
 		"{kind: instance, ports: {a: [1]}}": "f:1: ports[a] must be a single value, not a list",

@@ -14831,6 +14831,27 @@ components:
                         Applies Vault's rule to the Vault paths of this namespace: whoever can write policies, roles or
                          tokens there can grant capabilities that they do not have. Changing it requires an administrator
                          of the tenant. Requires feature level 8.
+                survive:
+                    type: integer
+                    description: |-
+                        The largest failure that costs no write and needs no operator. With `region`, a group of
+                         regions stores the namespace. `supercluster apply` changes the setting with `SetSurvival`;
+                         other calls accept only its current value. Responses omit `node`. Requires feature level 8.
+                         Default: no change.
+                    format: enum
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        With `survive: region`, the regions that store the namespace, apart from the witness.
+                         Default: those of the existing group, or else the members of the tenant.
+                         Limit: at most 8.
+                witness:
+                    type: string
+                    description: |-
+                        With `survive: region`, a further region with one voter, which stores all data too.
+                         Limit: at most 63 characters.
                 meta:
                     allOf:
                         - $ref: '#/components/schemas/Meta'

@@ -182,6 +182,9 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 			}
 			op, stored, err := c.put(ctx, draft, i)
 			if c.results[i] != nil {
+				if x := c.items[i]; c.results[i].GetError() == nil && stored != nil && c.api.warnsForGroup(x.Ref) {
+					accepted = append(accepted, acceptedItem{registry.Item{Ref: x.Ref, Message: stored}, false, c.results[i]})
+				}
 				continue
 			}
 			if err == nil && c.homes[i].Region == "" {
@@ -201,6 +204,11 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 func (c *documentCheck) put(ctx context.Context, draft *registry.Draft, i uint32) (record.Op, proto.Message, error) {
 	if c.items[i].Transactional() {
 		return draft.Put(c.items[i])
+	}
+	if n, ok := c.items[i].Message.(*pb.Namespace); ok {
+		if err := c.api.checkSurvival(ctx, n); err != nil {
+			return record.Op{}, nil, err
+		}
 	}
 	before := draft.View()
 	op, stored, err := draft.Put(c.items[i])

@@ -21,6 +21,9 @@ type acceptedItem struct {
 // warnOfItems gives items the warnings of their writes, for the view that has all of them. It reads
 // the routes of a namespace once, not once for each route.
 func (api *API) warnOfItems(ctx context.Context, v *registry.View, items []acceptedItem) error {
+	if ofGroup(v) {
+		return nil
+	}
 	routes := map[registry.NamespaceKey][]*pb.Route{}
 	for _, x := range items {
 		if r, ok := x.Message.(*pb.Route); ok {

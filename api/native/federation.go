@@ -3,6 +3,7 @@ package native
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"supercluster/api/core"
@@ -67,6 +68,7 @@ func (f federationService) ListPeers(ctx context.Context, req *pb.ListPeersReque
 		return resp, nil
 	}
 	resp.Peers, err = fed.Peers()
+	resp.Peers = slices.DeleteFunc(resp.Peers, func(p *pb.Peer) bool { return p.GetRegion().GetGroup() != nil })
 	return resp, err
 }
 

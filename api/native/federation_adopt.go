@@ -54,6 +54,9 @@ func (a adoptionService) Adopt(ctx context.Context, req *pb.AdoptRequest) (*pb.A
 	if err != nil {
 		return nil, err
 	}
+	if err := a.api.checkPlacing(ctx, in, prefix, home); err != nil {
+		return nil, err
+	}
 	resp, err := a.api.cfg.Adopter.Adopt(ctx, adoption.Order{Space: space, Prefix: prefix, Home: home, Force: req.GetForce(), Writer: a.writer(ctx)})
 	if err != nil {
 		return nil, err
@@ -140,7 +143,7 @@ func (api *API) moveService() *move.Service {
 			_, _, err := f.begin(ctx, r)
 			return err
 		},
-		Views: api.cfg.Views, Engines: api.cfg.Engines, Survival: api.cfg.Survival,
+		Views: api.cfg.Views, Engines: api.cfg.Engines, Survival: api.cfg.Survival, HomeIsGroup: api.core.Reads.HomeIsGroup,
 	}
 }
 

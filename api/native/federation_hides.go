@@ -32,14 +32,17 @@ func (api *API) placing(ctx context.Context, ref registry.Ref, in *pb.Resource, 
 	if _, _, err := f.begin(ctx, core.About(verb, ref)); err != nil {
 		return nil, err
 	}
-	home := in.GetPlacement().GetHome()
+	home, id := in.GetPlacement().GetHome(), [16]byte{}
 	if home != "" {
-		id, err := f.regionNamed(ctx, "placement.home", home)
-		if err != nil {
+		var err error
+		if id, err = f.regionNamed(ctx, "placement.home", home); err != nil {
 			return nil, err
 		}
 		in = proto.CloneOf(in)
 		in.GetPlacement().Home = idText(id)
+	}
+	if err := api.checkPlacing(ctx, ref.NamespaceKey, ref.Name, id); err != nil {
+		return nil, err
 	}
 	if force || in != nil && home == "" {
 		return in, nil // without a home the write says what is wrong
@@ -214,6 +217,9 @@ func (p *preview) removal(ctx context.Context, req *pb.RemovePeerRequest) ([16]b
 	if region == p.api.cfg.Region.Status().RegionID {
 		return region, fault.Field("region", "%q is the local region", req.GetRegion()).WithHint("specify a peer; `supercluster region peer ls` lists the peers")
 	}
+	if err := p.api.checkLeaving(ctx, region, 0); err != nil {
+		return region, err
+	}
 	if admin, ok := p.admin(); ok {
 		if _, healing := admin.HealingSince(); healing {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("this region is healing: removing %q accepts the loss of the records that only it has; "+
@@ -272,6 +278,10 @@ func (p *preview) placement(ctx context.Context, x *pb.Placement) error {
 	if err != nil || !ok {
 		return err
 	}
+	home, _ := admin.RegionID(x.GetHome()) // Hides reports a region that is unknown
+	if err := p.api.checkPlacing(ctx, registry.NamespaceOf(tenant.Name, namespace.name), x.GetPrefix(), home); err != nil {
+		return err
+	}
 	x = &pb.Placement{Prefix: strings.TrimPrefix(x.GetPrefix(), "/"), Home: x.GetHome()}
 	all, err := admin.Hides(tenant.ID, namespace.id, x, x.GetHome() == "")
 	if err != nil {
@@ -325,6 +335,9 @@ func (p *preview) adoption(ctx context.Context, x *pb.Placement) error {
 	}
 	home, err := p.regionNamed(ctx, "placement.home", x.GetHome())
 	if err != nil {
+		return err
+	}
+	if err := p.api.checkPlacing(ctx, registry.NamespaceOf(tenant.Name, namespace.name), x.GetPrefix(), home); err != nil {
 		return err
 	}
 	follows := home != p.api.cfg.Region.Status().RegionID

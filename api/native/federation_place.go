@@ -80,6 +80,9 @@ func (p *preview) link(ctx context.Context, req *pb.LinkTenantRequest, askLeader
 	if err != nil || former == 0 || former == link.Tenant {
 		return link, err
 	}
+	if err := p.api.checkLeaving(ctx, region, former); err != nil {
+		return nil, err
+	}
 	return link, p.shown(region, former)
 }
 
@@ -217,7 +220,7 @@ func (f federationService) placeOf(ctx context.Context, message, tenant, namespa
 func (f federationService) regionNamed(ctx context.Context, field, name string) ([16]byte, error) {
 	region, err := f.api.cfg.Federation.RegionID(name)
 	if fault.Is(err, fault.NotFound) && f.api.core.Reads.CatchUp(ctx) == nil {
-		if known, ok := f.api.cfg.Views.View().RegionNamed(name); ok && known.Region != nil {
+		if known, ok := f.api.cfg.Views.View().HomeNamed(name); ok && known.Region != nil {
 			f.settleRegion(ctx, known.Region.GetId(), true)
 			region, err = f.api.cfg.Federation.RegionID(name)
 		}

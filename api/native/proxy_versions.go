@@ -45,6 +45,9 @@ func (api *API) versionWarner(ctx context.Context, v *registry.View) func(writte
 	})
 	connected := sync.OnceValue(func() []*pb.Proxy { return proxyService{api: api}.allProxies(ctx) })
 	return func(written *pb.Resource) []string {
+		if ofGroup(v) {
+			return nil
+		}
 		if m := written.GetMesh(); m.GetMtls() == pb.MutualTLS_MUTUAL_TLS_STRICT {
 			return withoutIdentity(ctx, v, registry.NamespaceOf(m.GetTenant(), "").Tenant, connected())
 		}

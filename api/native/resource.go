@@ -63,6 +63,9 @@ func (r resourceService) put(
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := r.api.checkSurvival(ctx, in.GetNamespace()); err != nil {
+		return nil, nil, err
+	}
 	done, err := r.api.core.Writes.Resource(ctx, c, ref, in, cond, o)
 	if err != nil {
 		return nil, nil, notFederated(err, ref)
@@ -83,6 +86,7 @@ func (r resourceService) put(
 	if c := answer.GetConfig(); c != nil {
 		c.Value = nil
 	}
+	r.api.showSurvival(answer)
 	return header, answer, err
 }
 
@@ -111,6 +115,9 @@ func (r resourceService) GetResource(ctx context.Context, req *pb.GetResourceReq
 	}
 	answer, err := r.answer(v, ref, &rec)
 	noteOverride(ctx, v, rec.Key, answer)
+	if req.GetRevision() == 0 {
+		r.api.showSurvival(answer)
+	}
 	if m := answer.GetSecret(); m != nil && req.GetRevision() == 0 {
 		m.Status = r.api.cfg.Replicas.WithCollisions(ctx, ref, m).GetStatus()
 	}
@@ -138,6 +145,7 @@ func (r resourceService) ListResources(ctx context.Context, req *pb.ListResource
 			return nil, err
 		}
 		noteOverride(ctx, v, res.Records[i].Key, answer)
+		r.api.showSurvival(answer)
 		resp.Resources = append(resp.Resources, answer)
 	}
 	return resp, nil

@@ -91,8 +91,7 @@ func (t tenantService) ListNamespaces(ctx context.Context, req *pb.ListNamespace
 		return nil, err
 	}
 	own := where(v.Namespaces(tenant), func(n *pb.Namespace) bool { return !filtered || c.Principal.Rights.Includes(tenant, n.GetName()) })
-	namespaces, next := collect(p, header.GetRevision(), own, (*pb.Namespace).GetName,
-		func(n *pb.Namespace) *pb.Namespace { return n })
+	namespaces, next := collect(p, header.GetRevision(), own, (*pb.Namespace).GetName, t.api.withSurvival)
 	return &pb.ListNamespacesResponse{Header: header, Namespaces: namespaces, NextPageToken: next}, nil
 }
 

@@ -27,6 +27,9 @@ import (
 // warningsOf says of a record that was written what is probably not meant, or not honoured by all
 // clients or on all paths.
 func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Resource) []string {
+	if ofGroup(v) {
+		return nil
+	}
 	if m := answer.GetRoute(); m != nil {
 		return api.routeWarnings(ctx, v, m, overlapsOf(v, m))
 	}

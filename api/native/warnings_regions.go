@@ -228,7 +228,7 @@ func (x *exported) notEnforced(namespace, name string) (all []string) {
 // beforeIntentions warns if a namespace with instances in the mesh gets its intentions from another
 // region. They travel in another channel than the instances, and may arrive after the first calls.
 func (x *exported) beforeIntentions(namespace, home string) []string {
-	r, ok := x.view.RegionNamed(home)
+	r, ok := x.view.HomeNamed(home)
 	if !ok || r.IsLocal() || !anyInMesh(x.view.Services(x.tenant, namespace)) {
 		return nil
 	}

@@ -116,6 +116,9 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		if resp, err = s.core.Forwards.Redirect(ctx, c.shared, c.tried, err); fault.Is(err, fault.NotHome) {
 			resp, err = s.core.Forwards.FollowMove(ctx, c.shared, err, func() (any, error) { return u.repeat(ctx, c) })
 		}
+		if err == nil {
+			s.native.WarnForGroup(ctx, c.shared.Caller, resp)
+		}
 	}
 	if err == nil && c.row.Verb == access.VerbReveal {
 		if err := s.auditReveal(ctx, c, resp); err != nil {

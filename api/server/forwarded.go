@@ -24,7 +24,7 @@ import (
 func (s *Server) newPeerCallers() *authn.PeerCallers {
 	return &authn.PeerCallers{
 		Region: s.cfg.RegionName, MapRole: s.cfg.ForwardedRole, Shared: s.cfg.SharedNamespaces, CatchUp: s.core.Reads.CatchUp,
-		Policy: func() *rbac.Policy { return s.cfg.Views.View().Policy() },
+		Policy: func() *rbac.Policy { return s.cfg.Views.View().Policy() }, InGroup: s.cfg.InGroup,
 	}
 }
 

@@ -62,6 +62,8 @@ type Config struct {
 	Adopter  *adoption.Adopter
 	Survival native.Survival
 	Drains   *drains.Controller
+	// InGroup is set for the server of a group.
+	InGroup bool
 	// CheckToken, which may be nil, can reject a secret ID of the Vault API for a time.
 	CheckToken logins.TokenCheck
 	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.

@@ -77,7 +77,7 @@ func (a *Adopter) answer(ctx context.Context, caller [16]byte, in Space, call *p
 		if call.GetAction() == pb.MoveCall_ACTION_VOTE_ON_SECRETS {
 			return nil
 		}
-		if err := a.check(s, call, report); err != nil {
+		if err := cmp.Or(a.checkMover(caller, call), a.check(s, call, report)); err != nil {
 			return err
 		}
 		ops, err = s.act(call, report, w)

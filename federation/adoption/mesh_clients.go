@@ -53,7 +53,7 @@ func addMeshClients(all []*pb.RecordCount, more *pb.RecordCount) []*pb.RecordCou
 
 // ownMeshClients counts the mesh clients of this region, wherever they are connected.
 func (a *Adopter) ownMeshClients(ctx context.Context) ([]*pb.RecordCount, error) {
-	peers, _ := a.cfg.Peers.List()
+	peers, _ := a.cfg.Peers.Locations()
 	guests := make([]pb.MoveProgress, len(peers))
 	err := inParallel(len(peers), func(i int) error {
 		if asked, err := a.askedToRemove(peers[i].ID); err != nil || asked {

@@ -35,6 +35,9 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 	if a.cfg.Peers.Find(o.Region) == nil {
 		return nil, fault.Field("to", "region %q is not a peer of this region", a.cfg.Peers.Name(o.Region))
 	}
+	if err := cmp.Or(a.CheckLeaving(retiring, 0), a.checkNoGroup(o.Region)); err != nil {
+		return nil, err
+	}
 	var remaining []*pb.RecordCount
 	counted := -1
 	return a.repeat(ctx, func(progress *pb.MoveProgress) error {
@@ -169,7 +172,10 @@ func (a *Adopter) AnswerLeave(ctx context.Context, peer [16]byte, payload []byte
 	if len(payload) == 0 || payload[0] > leaveRemove || len(payload) > 2*maxPrefix {
 		return fault.New(fault.Invalid, "a call about a retirement is malformed")
 	}
-	if _, err := a.cfg.Here.Store.Linearize(ctx); err != nil || payload[0] == leaveProbe {
+	if _, err := a.cfg.Here.Store.Linearize(ctx); err != nil {
+		return err
+	}
+	if err := a.CheckLeaving(peer, 0); err != nil || payload[0] == leaveProbe {
 		return err
 	}
 	name := a.cfg.Peers.Name(peer)

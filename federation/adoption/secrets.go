@@ -242,7 +242,7 @@ func (p *secretPlan) handOver(ctx context.Context) error {
 	if unreleased > 0 { // the next plan has their final versions
 		return busy("secrets left to release: %d", unreleased)
 	}
-	peers, _ := p.cfg.Peers.List()
+	peers, _ := p.cfg.Peers.Locations()
 	return inParallel(len(peers), func(i int) error {
 		results, err := p.askAll(ctx, peers[i].ID, false)
 		left := 0

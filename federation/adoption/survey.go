@@ -85,7 +85,7 @@ func (a *Adopter) newSurvey(s *space, prefix string, from, to [16]byte, principa
 		moved: &pb.MovedPlacement{Tenant: tenants[s.Space.Tenant], Namespace: ns.Namespace, Prefix: prefix, From: a.cfg.Peers.Name(from), To: a.cfg.Peers.Name(to)},
 	}
 	for i, g := range s.regions {
-		if g.ID == from || g.ID == to || s.governing(uint32(i+1), prefix).by != 0 {
+		if g.ID == from || g.ID == to || s.governing(uint32(i+1), prefix).by != 0 && !a.cfg.Peers.IsGroup(g.ID) {
 			v.regions = append(v.regions, surveyed{id: g.ID, name: a.cfg.Peers.Name(g.ID)})
 		}
 	}

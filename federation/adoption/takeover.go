@@ -48,6 +48,11 @@ func (a *Adopter) TakeOver(ctx context.Context, o RegionOrder) (*pb.MoveProgress
 	if o.Region == a.cfg.Here.Identity.RegionID {
 		return nil, fault.Field("region", "%q is the local region", a.self()).WithHint("run the command in the region that takes over")
 	}
+	if a.cfg.Peers.IsGroup(o.Region) {
+		return nil, fault.New(fault.Conflict, "%s is a group, which elects a new leader by itself and cannot be taken over",
+			a.cfg.Peers.Name(o.Region)).WithHint("if it has lost its majority for good, restore it from a replica; " +
+			"`supercluster federation status` shows its voters")
+	}
 	began := time.Now()
 	return a.repeat(ctx, func(progress *pb.MoveProgress) error {
 		t := &takeover{Adopter: a, RegionOrder: o, began: began, progress: progress, covered: map[uint32]cover{}}
@@ -266,7 +271,7 @@ func (t *takeover) checkCopy(s *space, prefix string) error {
 		return cmp.Or(err, t.needsForce("region %s has only a partial copy of %s", t.self(), s.describe(prefix)))
 	}
 	tenant, _, err := state.LinkedTenant(s.rows, lost, s.Space.Tenant)
-	peers, _ := t.cfg.Peers.List()
+	peers, _ := t.cfg.Peers.Locations()
 	for _, p := range peers {
 		if err != nil || p.Alias == lost || int(p.Alias) > len(s.regions) {
 			continue

@@ -106,7 +106,7 @@ func (t *takeover) decide(s *space, v *survey, own *move.State) (pb.AdoptionStep
 	}
 	var peers []move.State
 	for _, c := range s.peerRecords(v.call.GetPrefix()) {
-		if s.id(c.by) != t.Region {
+		if s.id(c.by) != t.Region && !t.cfg.Peers.IsGroup(s.id(c.by)) {
 			peers = append(peers, *s.peerState(own, c))
 		}
 	}

@@ -35,6 +35,9 @@ func (g *Registry) SetCost(ctx context.Context, name string, cost *time.Duration
 	if err != nil {
 		return nil, err
 	}
+	if g.IsGroup(id) {
+		return nil, fault.Field("region", "%q is a group, which receives no traffic and so has no cost", name)
+	}
 	text := hex.EncodeToString(id[:])
 	doc, err := g.ChangeSelf(ctx, w, func(doc *pb.Region) error {
 		doc.Costs = slices.DeleteFunc(doc.Costs, func(c *pb.RegionCost) bool { return c.GetRegion() == text })

@@ -117,6 +117,22 @@ func (g *Registry) List() ([]*Peer, <-chan struct{}) {
 	return all, g.changed
 }
 
+// Locations is List without the groups, which have no instances, clients or secrets. In a group it lists nothing, because the
+// hosts watch each other.
+func (g *Registry) Locations() ([]*Peer, <-chan struct{}) {
+	all, changed := g.List()
+	return slices.DeleteFunc(all, func(p *Peer) bool { return p.Doc.GetGroup() != nil || g.here.Identity.Group != nil }), changed
+}
+
+// IsGroup reports whether a region is a group: this one or a peer.
+func (g *Registry) IsGroup(region [16]byte) bool {
+	if region == g.self {
+		return g.here.Identity.Group != nil
+	}
+	p := g.Find(region)
+	return p != nil && p.Doc.GetGroup() != nil
+}
+
 // knows reports whether a region is this one or a peer, and returns a channel that is closed when the peers change.
 func (g *Registry) knows(region [16]byte) (bool, <-chan struct{}) {
 	g.mu.RLock()

@@ -3,6 +3,9 @@ package placement
 import (
 	"encoding/hex"
 
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -18,6 +21,20 @@ func (tb *Table) PeersFederating(tenant uint32, namespace string) (regions []str
 		})
 	})
 	return regions, err
+}
+
+// GroupClaiming returns the group that names itself as the home of a namespace of a linked tenant, or zero.
+func (tb *Table) GroupClaiming(tenant uint32, namespace string) (group [16]byte, err error) {
+	err = tb.here.Read(func(r state.Reader) error {
+		return tb.eachPeersPlacements(r, tenant, namespace, func(peer [16]byte, placements []record.Record) {
+			p := &pb.Placement{}
+			if len(placements) > 0 && tb.peers.IsGroup(peer) && proto.Unmarshal(placements[0].Value, p) == nil &&
+				p.GetHome() == hex.EncodeToString(peer[:]) {
+				group = peer
+			}
+		})
+	})
+	return group, err
 }
 
 // eachPeersPlacements visits the placements that each peer has for a namespace of a linked tenant.

@@ -109,7 +109,7 @@ func (r *Monitor) Lead(ctx context.Context) error {
 		}
 	}()
 	for {
-		peers, changed := r.cfg.Peers.List()
+		peers, changed := r.cfg.Peers.Locations()
 		r.watch(ctx, peers, ends, &all)
 		for again := true; again; {
 			r.judge(ctx)
@@ -146,7 +146,7 @@ func (r *Monitor) watch(ctx context.Context, peers []*peering.Peer, ends map[[16
 
 // judge evaluates the state of every region by now.
 func (r *Monitor) judge(ctx context.Context) {
-	peers, _ := r.cfg.Peers.List()
+	peers, _ := r.cfg.Peers.Locations()
 	costs := r.cfg.Peers.Costs()
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -3,6 +3,7 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -28,6 +29,8 @@ type Service struct {
 	Views   core.Views
 	// Survival is set together with Adopter.
 	Survival Survival
+	// HomeIsGroup reports whether a group stores a namespace.
+	HomeIsGroup func(tenant, namespace uint32) (bool, error)
 	// Engines is nil if the server does not store secrets.
 	Engines *vaultengines.Engines
 	// Decide authorizes a request, and fails if the region cannot federate.
@@ -42,7 +45,8 @@ type Service struct {
 
 // Survival moves namespaces to the group and back.
 type Survival interface {
-	// Set works on a request for a short time, and returns its progress. Only the leader can call it.
+	// Set works on a request for a short time, and returns its progress. Only the leader can call it. Without a setting, the
+	// request only chooses the preferred region of a surviving namespace.
 	Set(ctx context.Context, req *pb.SetSurvivalRequest, principal string) (*pb.SetSurvivalResponse, error)
 }
 
@@ -76,8 +80,36 @@ func (s *Service) MoveHome(ctx context.Context, req *pb.MoveHomeRequest) (_ *pb.
 	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err
 	}
+	switch survives, err := s.HomeIsGroup(o.Tenant, o.Namespace); {
+	case err != nil:
+		return nil, err
+	case survives && o.Prefix == "":
+		return s.chooseLeader(ctx, req)
+	}
+	if err := s.Adopter.CheckPlacing(o.Space, in.Namespace, o.Prefix, o.To); err != nil {
+		return nil, err
+	}
 	resp.Progress, err = s.Adopter.Move(ctx, o)
 	return resp, err
+}
+
+// chooseLeader is MoveHome for a surviving namespace. All tenants share the group's leader.
+func (s *Service) chooseLeader(ctx context.Context, req *pb.MoveHomeRequest) (*pb.MoveHomeResponse, error) {
+	if err := s.Decide(ctx, access.Request{Verb: access.VerbAdmin, Kind: access.KindRegion}); err != nil {
+		return nil, err
+	}
+	in := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
+	set, err := s.Survival.Set(ctx, &pb.SetSurvivalRequest{
+		Tenant: in.Tenant, Namespace: in.Namespace, Home: req.GetTo(), DryRun: req.GetDryRun(), Id: uint64(req.GetId()),
+	}, core.CallFrom(ctx).Principal.Name)
+	if err != nil {
+		return nil, err
+	}
+	group := cmp.Or(set.GetProgress().GetPlacements()...).GetFrom()
+	set.Progress.Placements = []*pb.MovedPlacement{
+		{Tenant: in.Tenant, Namespace: in.Namespace, From: group, To: group, Id: int64(set.GetId())},
+	}
+	return &pb.MoveHomeResponse{Progress: set.GetProgress()}, nil
 }
 
 // SetSurvival begins a change of the setting or waits for it.

@@ -143,7 +143,7 @@ func (t *term) collect(ctx context.Context, v *registry.View, loads plan.Loads, 
 		}
 	}
 	for r := range v.Regions() {
-		if !r.IsLocal() {
+		if !r.IsLocal() && t.cfg.Here.Identity.Group == nil { // a group has no traffic to plan
 			all.Go(func() { t.askPeer(ctx, r) })
 		}
 	}

@@ -10,7 +10,8 @@
 //	I2 a member has the grant, and can introduce others, only while it is a peer and its tenant is linked
 //	I3 an introduction never undoes a removal, replaces keys, or changes or restores a link
 //	I4 a join is checked in both regions before either changes, and each of its steps can be repeated
-//	I5 an introduction adds no peer to which a channel would send a tenant that is not shared with it
+//	I5 an introduction adds no peer to which a channel would send a tenant that is not shared with it,
+//	   except a group whose members are all peers
 //	I6 a placement that is copied after the join hides no record, replaces no placement, federates no
 //	   local namespace, and undoes no removal
 //

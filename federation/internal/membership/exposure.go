@@ -33,6 +33,13 @@ func (s *setup) exposedBy(member string, theirs []*pb.SharedTenant, region strin
 	})
 }
 
+// hostedByPeers reports whether a region is a group that runs only in this region and its peers. It exposes nothing: the
+// channels without an audience already reach those regions.
+func (m *Members) hostedByPeers(s *setup, doc *pb.Region) bool {
+	hosts := doc.GetGroup().GetMembers()
+	return len(hosts) > 0 && !slices.ContainsFunc(hosts, func(host string) bool { return host != m.self && !s.isPeer(host) })
+}
+
 // blockedProblems lists the introductions that this region rejects because of exposedBy. It reads
 // them from the members' documents, because any node may have received the calls.
 func (m *Members) blockedProblems(r state.Reader) (all []*pb.FederationProblem, _ error) {

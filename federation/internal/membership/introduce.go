@@ -222,7 +222,7 @@ func (m *Members) accept(ctx context.Context, s *setup, t *tenant, sender, regio
 	if err := m.checkMember(s, t, doc, uid); err != nil {
 		return err
 	}
-	if s.exposedBy(sender, roster.GetTenants(), region) != nil {
+	if !m.hostedByPeers(s, doc) && s.exposedBy(sender, roster.GetTenants(), region) != nil {
 		return fault.New(fault.Conflict, "the channels of region %q would send region %q a tenant that is not shared with it", m.name(m.self), doc.GetName())
 	}
 	if err := m.Peers.AddMember(ctx, doc, false, w); err != nil {

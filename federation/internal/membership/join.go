@@ -222,13 +222,16 @@ func (p *plan) commit(ctx context.Context, application *pb.MemberApplication, w 
 func (p *plan) response() *pb.JoinFederationResponse {
 	resp := &pb.JoinFederationResponse{Fingerprint: p.Here.Identity.Fingerprint}
 	for _, doc := range p.regions {
+		if doc.GetGroup() != nil {
+			continue
+		}
 		resp.Members = append(resp.Members, &pb.JoinedMember{Region: doc.GetName(), RegionId: doc.GetId(), Fingerprints: p.Here.Identity.Fingerprints(doc.GetCaCertificates())})
 	}
 	var shared []*tenant
 	for _, t := range p.tenants {
 		g := p.grant(p.s, t.tenant)
 		for region, uid := range t.members {
-			if uid != "" && !p.s.active(t.tenant, region) {
+			if uid != "" && !p.s.active(t.tenant, region) && findRegion(p.regions, region).GetGroup() == nil {
 				g.Regions = append(g.Regions, p.regionName(region))
 			}
 		}

@@ -107,7 +107,7 @@ func (m *Members) Grants(r state.Reader) (all []*pb.MemberGrant, err error) {
 func (m *Members) grant(s *setup, t *tenant) *pb.MemberGrant {
 	g := &pb.MemberGrant{Tenant: t.name}
 	for region := range t.share.GetMembers() {
-		if s.active(t, region) {
+		if s.active(t, region) && !m.Peers.IsGroup(idOf(region)) {
 			g.Regions = append(g.Regions, m.name(region))
 		}
 	}

@@ -84,6 +84,8 @@ func (c *command) step(ctx context.Context) error {
 	switch {
 	case c.resp.GetId() != 0:
 		return c.await(ctx)
+	case c.req.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED:
+		return c.prefer(ctx)
 	case c.req.GetSurvive() == pb.Survive_SURVIVE_REGION:
 		return c.enable(ctx)
 	case len(c.req.GetRegions()) > 0 || c.req.GetWitness() != "":
@@ -151,11 +153,8 @@ func (c *command) checkMembers(members []string, witness string) error {
 	case existing != nil && !sameMembers(existing.GetGroup(), members, witness) && c.inUse(existing):
 		return fault.New(fault.Conflict, "this region hosts the group of the regions %s, and all its surviving namespaces share that group",
 			c.names(existing.GetGroup().GetMembers())).WithHint("omit --regions and --witness to use that group")
-	case c.target == witness && c.req.GetHome() != "" || !slices.Contains(members, c.target):
-		return fault.Field("home", "region %s cannot lead the group, because it is the witness or no member", c.name(c.target)).
-			WithHint("choose another one with --home")
 	}
-	return nil
+	return c.checkLeader(members, witness)
 }
 
 func (h *Host) names(ids []string) string {

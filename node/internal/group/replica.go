@@ -153,7 +153,7 @@ func (r *replica) serve(ctx context.Context, ready chan<- struct{}) error {
 	api, err := server.New(server.Config{
 		Region: r.store, Views: r.views, RegionName: r.doc.GetName(), Node: r.host.cfg.Node, Version: r.host.cfg.Version,
 		Federation: f.Admin(), Homes: f.Homes(), Sources: f, Adopter: f.Adopter(), SharedNamespaces: f.SharedNamespaces,
-		ForwardedRole: authn.ForwardedAs(nil, nil), Log: r.host.cfg.Log,
+		ForwardedRole: authn.ForwardedAs(nil, nil), InGroup: true, Log: r.host.cfg.Log,
 		Principal: func(context.Context) (access.Principal, error) {
 			return access.Principal{}, fault.New(fault.Unauthenticated, "a group accepts calls only from its peers")
 		},

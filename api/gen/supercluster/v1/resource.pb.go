@@ -796,6 +796,18 @@ type Namespace struct {
 	// tokens there can grant capabilities that they do not have. Changing it requires an administrator
 	// of the tenant. Requires feature level 8.
 	UnrestrictedVaultGrants bool `protobuf:"varint,5,opt,name=unrestricted_vault_grants,json=unrestrictedVaultGrants,proto3" json:"unrestricted_vault_grants,omitempty"`
+	// The largest failure that costs no write and needs no operator. With `region`, a group of
+	// regions stores the namespace. `supercluster apply` changes the setting with `SetSurvival`;
+	// other calls accept only its current value. Responses omit `node`. Requires feature level 8.
+	// Default: no change.
+	Survive Survive `protobuf:"varint,6,opt,name=survive,proto3,enum=supercluster.v1.Survive" json:"survive,omitempty"`
+	// With `survive: region`, the regions that store the namespace, apart from the witness.
+	// Default: those of the existing group, or else the members of the tenant.
+	// Limit: at most 8.
+	Regions []string `protobuf:"bytes,7,rep,name=regions,proto3" json:"regions,omitempty"`
+	// With `survive: region`, a further region with one voter, which stores all data too.
+	// Limit: at most 63 characters.
+	Witness string `protobuf:"bytes,8,opt,name=witness,proto3" json:"witness,omitempty"`
 	// The revisions of the resource.
 	// Output only.
 	Meta          *Meta `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
@@ -866,6 +878,27 @@ func (x *Namespace) GetUnrestrictedVaultGrants() bool {
 		return x.UnrestrictedVaultGrants
 	}
 	return false
+}
+
+func (x *Namespace) GetSurvive() Survive {
+	if x != nil {
+		return x.Survive
+	}
+	return Survive_SURVIVE_UNSPECIFIED
+}
+
+func (x *Namespace) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *Namespace) GetWitness() string {
+	if x != nil {
+		return x.Witness
+	}
+	return ""
 }
 
 func (x *Namespace) GetMeta() *Meta {
@@ -3919,13 +3952,17 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\vdescription\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdescription\x12\x19\n" +
 	"\x03uid\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18 R\x03uid\x12\x0e\n" +
 	"\x02id\x18\x04 \x01(\rR\x02id\x12)\n" +
-	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"\x8f\x02\n" +
+	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"\x9c\x03\n" +
 	"\tNamespace\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12>\n" +
 	"\x04name\x18\x02 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12*\n" +
 	"\vdescription\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdescription\x12\x0e\n" +
 	"\x02id\x18\x04 \x01(\rR\x02id\x12:\n" +
-	"\x19unrestricted_vault_grants\x18\x05 \x01(\bR\x17unrestrictedVaultGrants\x12)\n" +
+	"\x19unrestricted_vault_grants\x18\x05 \x01(\bR\x17unrestrictedVaultGrants\x12<\n" +
+	"\asurvive\x18\x06 \x01(\x0e2\x18.supercluster.v1.SurviveB\b\xbaH\x05\x82\x01\x02\x10\x01R\asurvive\x12*\n" +
+	"\aregions\x18\a \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\b\"\x06r\x04\x10\x01\x18?R\aregions\x12!\n" +
+	"\awitness\x18\b \x01(\tB\a\xbaH\x04r\x02\x18?R\awitness\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"\xa6\x01\n" +
 	"\x04Port\x12>\n" +
 	"\x04name\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12\x1d\n" +
@@ -4318,19 +4355,20 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 	nil,                           // 46: supercluster.v1.MeshTrust.TenantsEntry
 	(*durationpb.Duration)(nil),   // 47: google.protobuf.Duration
 	(*timestamppb.Timestamp)(nil), // 48: google.protobuf.Timestamp
-	(*ConsulService)(nil),         // 49: supercluster.v1.ConsulService
-	(*ConsulNode)(nil),            // 50: supercluster.v1.ConsulNode
-	(*ConsulCheck)(nil),           // 51: supercluster.v1.ConsulCheck
-	(*RouteMatch)(nil),            // 52: supercluster.v1.RouteMatch
-	(*Backend)(nil),               // 53: supercluster.v1.Backend
-	(*Rewrite)(nil),               // 54: supercluster.v1.Rewrite
-	(*Redirect)(nil),              // 55: supercluster.v1.Redirect
-	(*Answer)(nil),                // 56: supercluster.v1.Answer
-	(*Mirror)(nil),                // 57: supercluster.v1.Mirror
-	(*Timeouts)(nil),              // 58: supercluster.v1.Timeouts
-	(*Files)(nil),                 // 59: supercluster.v1.Files
-	(*Drain)(nil),                 // 60: supercluster.v1.Drain
-	(*Group)(nil),                 // 61: supercluster.v1.Group
+	(Survive)(0),                  // 49: supercluster.v1.Survive
+	(*ConsulService)(nil),         // 50: supercluster.v1.ConsulService
+	(*ConsulNode)(nil),            // 51: supercluster.v1.ConsulNode
+	(*ConsulCheck)(nil),           // 52: supercluster.v1.ConsulCheck
+	(*RouteMatch)(nil),            // 53: supercluster.v1.RouteMatch
+	(*Backend)(nil),               // 54: supercluster.v1.Backend
+	(*Rewrite)(nil),               // 55: supercluster.v1.Rewrite
+	(*Redirect)(nil),              // 56: supercluster.v1.Redirect
+	(*Answer)(nil),                // 57: supercluster.v1.Answer
+	(*Mirror)(nil),                // 58: supercluster.v1.Mirror
+	(*Timeouts)(nil),              // 59: supercluster.v1.Timeouts
+	(*Files)(nil),                 // 60: supercluster.v1.Files
+	(*Drain)(nil),                 // 61: supercluster.v1.Drain
+	(*Group)(nil),                 // 62: supercluster.v1.Group
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	47, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
@@ -4339,82 +4377,83 @@ var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	47, // 3: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
 	8,  // 4: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
 	5,  // 5: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
-	5,  // 6: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
-	0,  // 7: supercluster.v1.Port.protocol:type_name -> supercluster.v1.Protocol
-	0,  // 8: supercluster.v1.Service.protocol:type_name -> supercluster.v1.Protocol
-	11, // 9: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
-	36, // 10: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
-	18, // 11: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
-	5,  // 12: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
-	6,  // 13: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
-	1,  // 14: supercluster.v1.Service.proxy_protocol:type_name -> supercluster.v1.ProxyProtocol
-	47, // 15: supercluster.v1.Service.idle_timeout:type_name -> google.protobuf.Duration
-	37, // 16: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
-	38, // 17: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
-	15, // 18: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
-	5,  // 19: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
-	2,  // 20: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
-	20, // 21: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
-	48, // 22: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
-	6,  // 23: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
-	47, // 24: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
-	49, // 25: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
-	50, // 26: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
-	14, // 27: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
-	3,  // 28: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
-	47, // 29: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
-	47, // 30: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
-	47, // 31: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
-	18, // 32: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
-	19, // 33: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
-	16, // 34: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
-	17, // 35: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
-	51, // 36: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
-	2,  // 37: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
-	48, // 38: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
-	52, // 39: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
-	53, // 40: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
-	54, // 41: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
-	55, // 42: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
-	56, // 43: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
-	57, // 44: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
-	5,  // 45: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
-	6,  // 46: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
-	58, // 47: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
-	59, // 48: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
-	57, // 49: supercluster.v1.Route.mirrors:type_name -> supercluster.v1.Mirror
-	4,  // 50: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
-	48, // 51: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
-	5,  // 52: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
-	6,  // 53: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
-	5,  // 54: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
-	6,  // 55: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
-	48, // 56: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
-	33, // 57: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
-	31, // 58: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
-	28, // 59: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
-	30, // 60: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
-	27, // 61: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
-	26, // 62: supercluster.v1.Region.shared_tenants:type_name -> supercluster.v1.SharedTenant
-	60, // 63: supercluster.v1.Region.drains:type_name -> supercluster.v1.Drain
-	61, // 64: supercluster.v1.Region.group:type_name -> supercluster.v1.Group
-	39, // 65: supercluster.v1.SharedTenant.members:type_name -> supercluster.v1.SharedTenant.MembersEntry
-	40, // 66: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
-	29, // 67: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
-	41, // 68: supercluster.v1.RegionSetup.secret_votes:type_name -> supercluster.v1.RegionSetup.SecretVotesEntry
-	42, // 69: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
-	43, // 70: supercluster.v1.PeerSetup.accepts_access:type_name -> supercluster.v1.PeerSetup.AcceptsAccessEntry
-	44, // 71: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	32, // 72: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	45, // 73: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	46, // 74: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	47, // 75: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	35, // 76: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	77, // [77:77] is the sub-list for method output_type
-	77, // [77:77] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	49, // 6: supercluster.v1.Namespace.survive:type_name -> supercluster.v1.Survive
+	5,  // 7: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
+	0,  // 8: supercluster.v1.Port.protocol:type_name -> supercluster.v1.Protocol
+	0,  // 9: supercluster.v1.Service.protocol:type_name -> supercluster.v1.Protocol
+	11, // 10: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
+	36, // 11: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
+	18, // 12: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
+	5,  // 13: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
+	6,  // 14: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
+	1,  // 15: supercluster.v1.Service.proxy_protocol:type_name -> supercluster.v1.ProxyProtocol
+	47, // 16: supercluster.v1.Service.idle_timeout:type_name -> google.protobuf.Duration
+	37, // 17: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
+	38, // 18: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
+	15, // 19: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
+	5,  // 20: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
+	2,  // 21: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
+	20, // 22: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
+	48, // 23: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
+	6,  // 24: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
+	47, // 25: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
+	50, // 26: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
+	51, // 27: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
+	14, // 28: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
+	3,  // 29: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
+	47, // 30: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
+	47, // 31: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
+	47, // 32: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
+	18, // 33: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
+	19, // 34: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
+	16, // 35: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
+	17, // 36: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
+	52, // 37: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
+	2,  // 38: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
+	48, // 39: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
+	53, // 40: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
+	54, // 41: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
+	55, // 42: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
+	56, // 43: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
+	57, // 44: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
+	58, // 45: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
+	5,  // 46: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
+	6,  // 47: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
+	59, // 48: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
+	60, // 49: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
+	58, // 50: supercluster.v1.Route.mirrors:type_name -> supercluster.v1.Mirror
+	4,  // 51: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
+	48, // 52: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
+	5,  // 53: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
+	6,  // 54: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
+	5,  // 55: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
+	6,  // 56: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
+	48, // 57: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
+	33, // 58: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
+	31, // 59: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
+	28, // 60: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
+	30, // 61: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	27, // 62: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
+	26, // 63: supercluster.v1.Region.shared_tenants:type_name -> supercluster.v1.SharedTenant
+	61, // 64: supercluster.v1.Region.drains:type_name -> supercluster.v1.Drain
+	62, // 65: supercluster.v1.Region.group:type_name -> supercluster.v1.Group
+	39, // 66: supercluster.v1.SharedTenant.members:type_name -> supercluster.v1.SharedTenant.MembersEntry
+	40, // 67: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
+	29, // 68: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
+	41, // 69: supercluster.v1.RegionSetup.secret_votes:type_name -> supercluster.v1.RegionSetup.SecretVotesEntry
+	42, // 70: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
+	43, // 71: supercluster.v1.PeerSetup.accepts_access:type_name -> supercluster.v1.PeerSetup.AcceptsAccessEntry
+	44, // 72: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	32, // 73: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	45, // 74: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	46, // 75: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	47, // 76: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	35, // 77: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	78, // [78:78] is the sub-list for method output_type
+	78, // [78:78] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }

@@ -132,7 +132,8 @@ Keys, secrets, instances and the state of the Vault, Consul and etcd APIs stay i
 func NamespaceMoveCommand(a *cli.App) *cobra.Command {
 	return moveCommand(a, &cobra.Command{
 		Use: "move NAME --to REGION", Short: "Move the home of a federated namespace to another region",
-		Long:    "Move the home of a federated namespace to another region. Prefixes that have their own placement keep their homes." + moveHelp,
+		Long: "Move the home of a federated namespace to another region. Prefixes that have their own placement keep their homes.\n" +
+			"A namespace that survives its region stays in its group, and --to chooses the region that leads the group." + moveHelp,
 		Example: "  supercluster namespace move default --to dc2 --dry-run\n  supercluster namespace move prod --tenant shop --to dc2",
 	}, func(req *pb.MoveHomeRequest, name string) { req.Namespace = name })
 }
@@ -147,11 +148,6 @@ func placementMoveCommand(a *cli.App) *cobra.Command {
 
 func moveCommand(a *cli.App, cmd *cobra.Command, set func(*pb.MoveHomeRequest, string)) *cobra.Command {
 	to, o := cmd.Flags().String("to", "", "the new home, by name or ID"), newOperation(a, cmd)
-	o.notes = func(t *cli.Table, _ *pb.MoveProgress, done bool) {
-		if done {
-			t.Note("the home is %s", *to)
-		}
-	}
 	cmd.Args, cmd.RunE = cli.Args(1, 1), func(_ *cobra.Command, args []string) error {
 		if *to == "" {
 			return errNoTarget()
@@ -159,15 +155,37 @@ func moveCommand(a *cli.App, cmd *cobra.Command, set func(*pb.MoveHomeRequest, s
 		if args[0] == "" || args[0] == "/" {
 			return fault.New(fault.Invalid, "the name or prefix is empty").WithHint("to move a whole namespace, use `supercluster namespace move NAME --to REGION`")
 		}
-		o.call = func(ctx context.Context, c *cli.Client, dryRun bool, last *pb.MoveProgress) (*pb.MoveProgress, error) {
-			req := &pb.MoveHomeRequest{Tenant: c.Tenant, Namespace: c.Namespace, To: *to, DryRun: dryRun, Id: cmp.Or(last.GetPlacements()...).GetId()}
-			set(req, args[0])
-			r, err := pb.NewMoveServiceClient(c.Conn).MoveHome(ctx, req)
-			return r.GetProgress(), err
-		}
-		return o.run()
+		return move(o, *to, func(req *pb.MoveHomeRequest) { set(req, args[0]) })
 	}
 	return cmd
+}
+
+// move runs a move. A surviving namespace stays in its group, and the move chooses the group's leader.
+func move(o *operation, to string, set func(*pb.MoveHomeRequest)) error {
+	inGroup := false
+	o.call = func(ctx context.Context, c *cli.Client, dryRun bool, last *pb.MoveProgress) (*pb.MoveProgress, error) {
+		req := &pb.MoveHomeRequest{Tenant: c.Tenant, Namespace: c.Namespace, To: to, DryRun: dryRun, Id: cmp.Or(last.GetPlacements()...).GetId()}
+		set(req)
+		r, err := pb.NewMoveServiceClient(c.Conn).MoveHome(ctx, req)
+		if m := cmp.Or(r.GetProgress().GetPlacements()...); dryRun && m != nil && m.GetFrom() == m.GetTo() {
+			inGroup = survives(ctx, c, req.GetNamespace())
+		}
+		return r.GetProgress(), err
+	}
+	o.notes = func(t *cli.Table, _ *pb.MoveProgress, done bool) {
+		switch {
+		case inGroup:
+			t.Header, t.Rows = nil, nil
+			verb := "would lead"
+			if done {
+				verb = "leads"
+			}
+			t.Note("the namespace stays in its group; %s %s the group while it is healthy", to, verb)
+		case done:
+			t.Note("the home is %s", to)
+		}
+	}
+	return o.run()
 }
 
 func errNoTarget() error {

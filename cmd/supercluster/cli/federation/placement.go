@@ -92,6 +92,11 @@ Use ` + "`placement put`" + ` to assign part of the namespace to another home.
 		if req != nil {
 			return setSurvival(o, req)
 		}
+		if chooses, err := choosesLeader(a, cmd, args[0], *home); err != nil {
+			return err
+		} else if chooses {
+			return move(o, *home, func(req *pb.MoveHomeRequest) { req.Namespace = args[0] })
+		}
 		return putPlacement(a, g, &pb.Placement{Namespace: args[0], Home: *home}, *force, *adopt)
 	}
 	return cmd

@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/fault"
 )
 
@@ -58,7 +59,7 @@ func setSurvival(o *operation, req *pb.SetSurvivalRequest) error {
 	o.call = func(ctx context.Context, c *cli.Client, dryRun bool, _ *pb.MoveProgress) (_ *pb.MoveProgress, err error) {
 		req.Tenant, req.DryRun, req.Id = c.Tenant, dryRun, last.GetId()
 		if !dryRun && last.GetProgress().GetDone() && req.GetSurvive() == pb.Survive_SURVIVE_REGION {
-			if err := federateOnce(ctx, c, req.GetNamespace()); err != nil {
+			if err := resource.FederateOnce(ctx, c, cmp.Or(c.Tenant, "default"), req.GetNamespace()); err != nil {
 				return nil, err
 			}
 		}
@@ -89,18 +90,26 @@ func setSurvival(o *operation, req *pb.SetSurvivalRequest) error {
 	return o.run()
 }
 
-// federateOnce federates a namespace with this region as its home, unless it is federated.
-func federateOnce(ctx context.Context, c *cli.Client, namespace string) error {
-	tenant := cmp.Or(c.Tenant, "default")
-	placed, err := c.Federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: tenant})
-	if err != nil || slices.ContainsFunc(placed.GetPlacements(), func(p *pb.Placement) bool { return p.GetNamespace() == namespace }) {
-		return err
+// survives reports whether a group stores a namespace. After an error, the command that follows reports it.
+func survives(ctx context.Context, c *cli.Client, namespace string) bool {
+	r, _ := c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: "namespace", Tenant: c.Tenant, Name: namespace})
+	return r.GetResource().GetNamespace().GetSurvive() == pb.Survive_SURVIVE_REGION
+}
+
+// choosesLeader reports whether `namespace federate` without --survive names the leader of a surviving namespace. If it names
+// the group, it repeats the placement.
+func choosesLeader(a *cli.App, cmd *cobra.Command, namespace, home string) (chooses bool, _ error) {
+	if home == "" || cmd.Flags().Changed("adopt") || cmd.Flags().Changed("force") {
+		return false, nil
 	}
-	status, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
-	if err != nil {
-		return err
-	}
-	placement := &pb.Placement{Tenant: tenant, Namespace: namespace, Home: status.GetRegion().GetId()}
-	_, err = c.Federation.PutPlacement(ctx, &pb.PutPlacementRequest{Placement: placement})
-	return err
+	err := a.Connect(func(c *cli.Client) error {
+		ctx, cancel := context.WithTimeout(cmd.Context(), a.Flags.Timeout)
+		defer cancel()
+		if chooses = survives(ctx, c, namespace); chooses {
+			status, _ := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
+			chooses = home != status.GetGroup().GetName() && home != status.GetGroup().GetId()
+		}
+		return nil
+	})
+	return chooses, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"supercluster/api/document"
 	"supercluster/api/gen/applyschema"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -36,6 +37,8 @@ type applied struct {
 	retired bool
 	// onlyHere is set for a route with a backend that no other region has.
 	onlyHere bool
+	// survival has the fields of a namespace that change what it survives, or is nil.
+	survival *pb.Namespace
 }
 
 func (x *applied) item() registry.Item { return registry.ItemOf(x.kind, x.message) }
@@ -60,7 +63,7 @@ The kinds are ` + kindLines(kinds) + `.
 Every document is validated against the other documents and against the server before anything is written, also with
 --dry-run. Tenants, namespaces, placements and backup schedules are written first. The remaining documents are written
 in one transaction per home. If they do not fit in one transaction, policies are written before the routes that they
-protect.
+protect. A change of "survive" in a namespace comes last.
 
 A route with "to: [ADDRESS...]" also writes a service with its name, and an instance for each address. The instances of
 addresses that it no longer lists are deleted.

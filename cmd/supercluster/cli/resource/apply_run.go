@@ -87,6 +87,9 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 	if err := r.checkFields(ctx, all); err != nil {
 		return err
 	}
+	if err := r.takeSurvival(ctx, all); err != nil {
+		return err
+	}
 	if all, err = r.claimBackends(ctx, all); err != nil {
 		return err
 	}
@@ -109,6 +112,9 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 		err = r.runSet(ctx, steps)
 	} else {
 		err = r.runWithoutSet(ctx, steps)
+	}
+	if err == nil {
+		err = r.changeSurvival(ctx)
 	}
 	if r.a.Flags.Output != cli.OutputTable && len(r.results) > 0 {
 		err = cmp.Or(err, r.a.PrintPlain(r.results, nil))

@@ -69,6 +69,7 @@ func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) erro
 	if described := registry.ResourceOf(x.kind, after); x.kind.Numbered() && aboutOf(described) == "" {
 		setAbout(described, aboutOf(r.GetResource())) // apply takes none away
 	}
+	x.showSurvival(registry.ResourceOf(x.kind, after).GetNamespace(), r.GetResource().GetNamespace())
 	document.Scope{Tenant: registry.DefaultTenant, Namespace: registry.DefaultNamespace}.Fill(after)
 	text, err := Describe(kind, after)
 	if err != nil {

@@ -1,0 +1,141 @@
+package resource
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+	"supercluster/registry"
+)
+
+// survivalStall is how long `apply` waits for a change of `survive` that makes no progress.
+const survivalStall = 2 * time.Minute
+
+// takeSurvival moves the fields about survival out of the namespace documents, because no write of a namespace can change them.
+// It checks the changes of the namespaces that exist.
+func (r *applyRun) takeSurvival(ctx context.Context, all []applied) error {
+	for i := range all {
+		x := &all[i]
+		n, ok := x.message.(*pb.Namespace)
+		if !ok || n.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED {
+			continue
+		}
+		wanted := &pb.Namespace{Survive: n.GetSurvive(), Regions: n.GetRegions(), Witness: n.GetWitness()}
+		n.Survive, n.Regions, n.Witness = pb.Survive_SURVIVE_UNSPECIFIED, nil, ""
+		if err := r.checkSurvival(ctx, x, wanted); err != nil {
+			return stopped(err, 0, len(all), *x)
+		}
+	}
+	return nil
+}
+
+func (r *applyRun) checkSurvival(ctx context.Context, x *applied, wanted *pb.Namespace) error {
+	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
+	defer cancel()
+	stored, err := storedResource(ctx, r.c, *x)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	if registry.HasSurvival(stored.GetResource().GetNamespace(), wanted) {
+		return nil
+	}
+	x.survival = wanted
+	// For a new namespace, the call only shows whether the server has it and the caller may use it.
+	_, failed := pb.NewMoveServiceClient(r.c.Conn).SetSurvival(ctx, x.survivalRequest(true))
+	switch {
+	case unknownMethod(failed):
+		return fault.New(fault.Unsupported, "the server runs a version that does not support `survive`").WithHint("upgrade the region first")
+	case err != nil && fault.Is(failed, fault.NotFound):
+		return nil
+	}
+	return failed
+}
+
+func (x *applied) survivalRequest(dryRun bool) *pb.SetSurvivalRequest {
+	ref := x.item().Ref
+	return &pb.SetSurvivalRequest{
+		Tenant: ref.Tenant, Namespace: ref.Name, DryRun: dryRun,
+		Survive: x.survival.GetSurvive(), Regions: x.survival.GetRegions(), Witness: x.survival.GetWitness(),
+	}
+}
+
+// showSurvival completes the namespace of a document for a diff. Fields that the document omits keep their values.
+func (x *applied) showSurvival(after, stored *pb.Namespace) {
+	if after == nil {
+		return
+	}
+	if x.survival != nil {
+		stored = x.survival
+	}
+	if stored.GetSurvive() == pb.Survive_SURVIVE_REGION {
+		after.Survive, after.Regions, after.Witness = stored.GetSurvive(), stored.GetRegions(), stored.GetWitness()
+	}
+}
+
+// changeSurvival changes the settings after all documents are written, because that gives their records another home.
+func (r *applyRun) changeSurvival(ctx context.Context) error {
+	for _, x := range r.all {
+		if x.survival == nil {
+			continue
+		}
+		outcome := "survives the loss of a region"
+		if x.survival.GetSurvive() == pb.Survive_SURVIVE_NODE {
+			outcome = "no longer survives the loss of a region"
+		}
+		if r.dry {
+			r.a.Say("namespace %s would be changed so that it %s", x.name, outcome)
+			continue
+		}
+		if err := r.setSurvival(ctx, x); err != nil {
+			return addHint(err, "all documents were written, but `survive` of namespace "+x.name+" was not confirmed; repeat the command")
+		}
+		r.a.Say("namespace %s %s", x.name, outcome)
+	}
+	return nil
+}
+
+// setSurvival checks a change, federates the namespace if necessary, and waits for the change.
+func (r *applyRun) setSurvival(ctx context.Context, x applied) error {
+	req, seen, since := x.survivalRequest(true), map[string]bool{}, time.Now()
+	for {
+		call, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
+		resp, err := pb.NewMoveServiceClient(r.c.Conn).SetSurvival(call, req)
+		progress := resp.GetProgress()
+		if progress.GetDone() && req.GetDryRun() && req.GetSurvive() == pb.Survive_SURVIVE_REGION {
+			err = FederateOnce(call, r.c, req.GetTenant(), req.GetNamespace())
+		}
+		cancel()
+		req.Id = resp.GetId()
+		switch {
+		case err != nil:
+			return err
+		case progress.GetDone() && req.GetDryRun():
+			req.DryRun = false
+		case progress.GetDone():
+			r.a.Warn(x.kind.Name(), x.name, progress.GetWarnings())
+			return nil
+		case !seen[progress.GetWaiting()]:
+			seen[progress.GetWaiting()], since = true, time.Now()
+		case time.Since(since) > survivalStall:
+			return fault.New(fault.Deadline, "no progress for %s: %s", survivalStall, progress.GetWaiting())
+		}
+	}
+}
+
+// FederateOnce federates a namespace with this region as its home, unless it is federated.
+func FederateOnce(ctx context.Context, c *cli.Client, tenant, namespace string) error {
+	placed, err := c.Federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: tenant})
+	if err != nil || slices.ContainsFunc(placed.GetPlacements(), func(p *pb.Placement) bool { return p.GetNamespace() == namespace }) {
+		return err
+	}
+	status, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
+	if err != nil {
+		return err
+	}
+	placement := &pb.Placement{Tenant: tenant, Namespace: namespace, Home: status.GetRegion().GetId()}
+	_, err = c.Federation.PutPlacement(ctx, &pb.PutPlacementRequest{Placement: placement})
+	return err
+}
