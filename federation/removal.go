@@ -50,7 +50,7 @@ func listsMember(doc *pb.Region, region [16]byte) bool {
 func (a Admin) PeersOf(region [16]byte) (names []string) {
 	peers, _ := a.f.peers.List()
 	for _, p := range peers {
-		if a.f.keeps(p, region) {
+		if a.f.keeps(p, region) && p.Doc.GetGroup() == nil { // a group follows its members
 			names = append(names, a.f.peers.Name(p.ID))
 		}
 	}
@@ -185,9 +185,12 @@ func (f *Federation) removalGrant(ctx context.Context, from, region [16]byte) (r
 	tenants, err := f.Admin().TenantsLinkedWith(region)
 	unshared := func(tenant uint32) bool { return !f.SharedWith(from, tenant) || !f.SharedWith(region, tenant) }
 	name, why := f.peers.Name(region), ""
+	hosts := f.here.Identity.Group.GetMembers()
 	switch {
 	case err != nil:
 		return removal.Grant{}, err
+	case slices.Contains(hosts, idText(from)): // a group has no administrators but those of its members
+		return removal.Grant{Applies: true}, nil
 	case len(tenants) == 0 || slices.ContainsFunc(tenants, unshared):
 		why = fmt.Sprintf("%s and %s are not both members of every tenant that is linked with %[2]s there", f.peers.Name(from), name)
 	case !f.awaitLoss(ctx, region):

@@ -50,7 +50,7 @@ func (p *PeerCallers) Principal(ctx context.Context, f *federation.ForwardedCall
 	if err := p.check(f); err != nil {
 		return access.Principal{}, err
 	}
-	if p.InGroup {
+	if p.InGroup && f.Removal == nil {
 		return p.groupCaller(ctx, f)
 	}
 	if who, restricted, err := p.restrictedCaller(ctx, f); restricted || err != nil {

@@ -34,7 +34,7 @@ func (api *API) checkPlacing(ctx context.Context, in registry.NamespaceKey, pref
 
 // checkLeaving rejects the removal of a group that is in use or of its member, or with a tenant the end of their link.
 func (api *API) checkLeaving(ctx context.Context, region [16]byte, tenant uint32) error {
-	if api.cfg.Adopter == nil || !api.cfg.Views.View().PeersWithGroup() {
+	if v := api.cfg.Views.View(); api.cfg.Adopter == nil || !v.PeersWithGroup() && !ofGroup(v) {
 		return nil
 	}
 	if err := api.core.Reads.CatchUp(ctx); err != nil {

@@ -74,14 +74,18 @@ func (a *Adopter) checkMover(caller [16]byte, call *pb.MoveCall) error {
 
 // CheckLeaving fails if a region is a group that stores a namespace of a tenant, or a member of one. Tenant 0 stands for all.
 func (a *Adopter) CheckLeaving(region [16]byte, tenant uint32) error {
+	groups := map[[16]byte]*pb.Group{a.cfg.Here.Identity.RegionID: a.cfg.Here.Identity.Group}
 	peers, _ := a.cfg.Peers.List()
 	for _, p := range peers {
-		member := slices.Contains(p.Doc.GetGroup().GetMembers(), hex.EncodeToString(region[:]))
-		if !member && (p.ID != region || p.Doc.GetGroup() == nil) {
+		groups[p.ID] = p.Doc.GetGroup()
+	}
+	for id, group := range groups {
+		member := slices.Contains(group.GetMembers(), hex.EncodeToString(region[:]))
+		if !member && (id != region || group == nil) {
 			continue
 		}
 		const hint = "first move each surviving namespace back with `supercluster namespace federate NAME --survive node`"
-		switch stored, err := a.storedIn(p.ID, tenant); {
+		switch stored, err := a.storedIn(id, tenant); {
 		case err != nil:
 			return err
 		case stored != "" && member:
@@ -97,7 +101,7 @@ func (a *Adopter) CheckLeaving(region [16]byte, tenant uint32) error {
 // storedIn names a namespace that a group stores or is about to, or returns "". A hold counts only while the group is heard,
 // because removing a dead group is what ends its holds.
 func (a *Adopter) storedIn(group [16]byte, tenant uint32) (name string, err error) {
-	heard := a.silence(group) < silence
+	heard := group != a.cfg.Here.Identity.RegionID && a.silence(group) < silence
 	err = a.eachSpace(func(s *space) error {
 		if name != "" || tenant != 0 && s.Space.Tenant != tenant {
 			return nil

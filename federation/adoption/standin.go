@@ -23,7 +23,7 @@ func (a *Adopter) StandsIn(in Space, tenant string, peer [16]byte) (can bool, er
 			return err
 		}
 		for alias := state.AliasSelf + 1; int(alias) <= len(s.regions); alias++ {
-			if g := s.regions[alias-1]; g.Removed || peer != [16]byte{} && peer != g.ID {
+			if g := s.regions[alias-1]; g.Removed || a.cfg.Peers.IsGroup(g.ID) || peer != [16]byte{} && peer != g.ID {
 				continue
 			}
 			if can, err = s.standsIn(alias, tenant); err != nil || !can {

@@ -85,7 +85,7 @@ func (tb *Table) LinkedTo(region, remote [16]byte) (tenant uint32, err error) {
 
 // Unexported counts, for each peer, the placed records that it stops receiving if a channel changes.
 func (tb *Table) Unexported(changed record.Channel) (all []Hidden, err error) {
-	peers, _ := tb.peers.List()
+	peers, _ := tb.peers.Locations()
 	for _, p := range peers {
 		h := newHidden(tb.peers.Name(tb.here.Identity.RegionID), true)
 		h.Peer = tb.peers.Name(p.ID)

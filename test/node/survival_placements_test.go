@@ -5,8 +5,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/adoption"
+	"supercluster/internal/testutil/wait"
+	"supercluster/registry"
 )
 
 // checkInput runs a command, and reports an error unless it has the exit status and its output has the text.
@@ -149,8 +153,8 @@ func TestSurvival_PlacedKinds(t *testing.T) {
 			name := strings.Join(regexp.MustCompile(`kind: (\w+), name: ([\w-]+)`).FindStringSubmatch(document)[1:], " ")
 			r.checkInput("", "get "+name+" --level home -o yaml", true, "group-")
 		}
-		r.omits("config put shop/size 1", "will be written")
-		r.checkInput("", "config put shop/size text", false, "integer")
+		r.omits("config put shop/size 1 --format json", "will be written")
+		r.checkInput("", "config put shop/size true", false, "integer")
 		r.checkInput("", "service get web --level home", true, "127.0.0.1")
 		r.checkInput("", "service ls --level home", true, "web")
 		r.checkInput("", "rollout status --level home", true, "")
@@ -178,7 +182,7 @@ func TestSurvival_PlacedKinds(t *testing.T) {
 
 	dc2.shows("get failover web", "web")
 	dc2.checkInput(strings.Split(survivingKinds, "---\n{kind: failover")[0], "apply -f - --set all --prune", true, "failover web")
-	dc1.checkInput("", "get failover web --level home", false, "not")
+	dc1.checkInput("", "get failover web --level home", false, "there is no failover policy")
 
 	dc2.apply("{kind: binding, name: ci, namespaces: [default], roles: [editor], subjects: [{token: ci}]}")
 	as := " --token " + regexp.MustCompile(`sct_\w+`).FindString(dc2.do("token create ci"))
@@ -188,6 +192,12 @@ func TestSurvival_PlacedKinds(t *testing.T) {
 	dc2.checkInput("{kind: route, name: r, hosts: [r.example], backends: [{service: db, namespace: local}]}", "apply -f -"+as, false, "denied")
 	dc2.checkInput("", "namespace move default --to dc2"+as, false, "denied")
 	dc2.checkInput("", "delete resilience everything", true, "")
+	dc2.checkInput("{kind: gateway, name: tls, proxies: [edge], listeners: [{name: s, port: 443, protocol: https, "+
+		"certificates: [{certificate: local/shop}]}], serves: [{namespace: local, hosts: [a.example]}]}", "apply -f -", true, "written")
+
+	session := regexp.MustCompile(`"session_token": *"([^"]+)"`).FindStringSubmatch(dc2.do("config put c latest -o json"))[1]
+	dc1.checkInput("", "config get c --session "+session, true, "latest")
+	dc1.checkInput("", "config get c --max-age 30s", true, "latest")
 }
 
 func TestSurvival_NamespaceDocumentAndLateMember(t *testing.T) {
@@ -220,6 +230,16 @@ func TestSurvival_NamespaceDocumentAndLateMember(t *testing.T) {
 		t.Errorf("a call that cannot change the setting got %v", err)
 	}
 
+	node := dc2.Running()
+	for _, in := range []registry.NamespaceKey{registry.NamespaceOf("shop", "prod"), registry.NamespaceOf("", "")} {
+		tenant, namespace, _ := node.Live.View().NamespaceIDs(in.Tenant, in.Namespace)
+		clients := importOK(node.Federation.Adopter().StandsIn(adoption.Space{Tenant: tenant, Namespace: namespace}, in.Tenant, [16]byte{}))
+		proxies := importOK(node.Federation.HasCopy(node.Live.View(), in, dc1.Running().Identity.RegionID))
+		if !proxies || !clients && in.Tenant != "shop" { // dc4 does not share that tenant yet
+			t.Errorf("in %v, clients can fail over: %t, and proxies: %t", in, clients, proxies)
+		}
+	}
+
 	if got := join(dc4); strings.Count(got, group) > 1 {
 		t.Errorf("the join lists the group beyond its placement: %s", got)
 	}
@@ -232,4 +252,34 @@ func TestSurvival_NamespaceDocumentAndLateMember(t *testing.T) {
 	dc2.checkInput("{kind: namespace, name: prod, survive: node}", "apply -t shop -f -", true, "no longer survives")
 	dc2.omits("get namespace prod -t shop -o yaml", "SURVIVE_REGION")
 	dc2.shows("config get late -t shop -n prod", "1")
+}
+
+func TestSurvival_OtherRegionsLeave(t *testing.T) {
+	_, all := startGroupRegions(t, 6)
+	dc1 := all[0]
+	dc1.do("namespace create prod")
+	dc1.do("namespace federate prod --home dc1")
+	dc1.succeeds("namespace federate prod --survive region --regions dc1,dc2,dc3")
+	dc1.apply("{kind: binding, name: ci, regions: [dc2], namespaces: [prod], roles: [editor], subjects: [{token: ci}]}")
+	as := " --token " + regexp.MustCompile(`sct_\w+`).FindString(dc1.do("token create ci --regions dc2"))
+	for _, r := range all[:2] {
+		r.succeeds("config put shared 1 -n prod" + as)
+	}
+	hasPeers := func(n int) {
+		t.Helper()
+		wait.For(t, time.Minute, fmt.Sprintf("the group has %d peers", n), func() bool {
+			status, _ := pb.NewFederationServiceClient(dc1.nativeConn()).GetFederation(t.Context(), &pb.GetFederationRequest{Group: true})
+			return len(status.GetPeers()) == n
+		})
+	}
+	hasPeers(6)
+	all[5].succeeds("region retire dc6 --to dc1 --force --yes")
+	hasPeers(5)
+	dc1.checkInput("", "region peer remove dc5 --everywhere --yes", true, "removed")
+	hasPeers(4)
+	for _, r := range all[:2] {
+		r.do("region peer remove dc4 --yes")
+	}
+	hasPeers(3)
+	dc1.succeeds("config put c 1 -n prod")
 }

@@ -31,6 +31,7 @@ func (r *replica) lead(ctx context.Context) {
 	r.awaitRaised(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
+	all.Go(func() { r.followRemovals(ctx) })
 	started := map[registry.NamespaceKey]bool{}
 	for lifecycle.Sleep(ctx, dutyEvery) {
 		for ns := range r.current().namespaces {
