@@ -133,7 +133,8 @@ func revisionOf(ctx context.Context, group Store) (uint64, error) {
 	defer cancel()
 	at, err := group.Linearize(ctx)
 	if err != nil {
-		return 0, fault.New(fault.Unavailable, "no majority of its voters responds; `supercluster backup create --group --level local` needs none")
+		return 0, fault.New(fault.Unavailable, "no majority of its voters responds").
+			WithHint("`supercluster backup create --group --level local` needs none")
 	}
 	return at.Data, nil
 }

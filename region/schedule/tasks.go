@@ -39,7 +39,8 @@ func (w *worker) header(ctx context.Context) (head backup.Header, err error) {
 
 func (w *worker) file(h *backup.Header, chain string, last record.LogPoint) archive.File {
 	return archive.File{
-		Region: h.Region, RegionID: h.RegionID[:8], Schedule: w.name(), Time: h.Time, Revision: h.Revision, Chain: chain, After: h.After, Last: last,
+		Region: h.Region, RegionID: h.RegionID[:8], Schedule: w.name(), Time: h.Time, Revision: h.Revision,
+		Chain: chain, After: h.After, Last: last,
 	}
 }
 

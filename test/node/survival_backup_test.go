@@ -28,11 +28,15 @@ func (r meshRegion) groupBackup(flags string) string {
 	return made.File
 }
 
-func (r meshRegion) restoreGroup(file string) error {
-	_, err := server.RestoreGroup(*r.Config, func(cfg region.RestoreConfig) (region.Restored, error) {
+func fromFile(t *testing.T, file string) func(region.RestoreConfig) (region.Restored, error) {
+	return func(cfg region.RestoreConfig) (region.Restored, error) {
 		cfg.Open = func() (io.ReadCloser, error) { return region.OpenBackup(file) }
-		return region.RestoreBackup(r.t.Context(), cfg)
-	})
+		return region.RestoreBackup(t.Context(), cfg)
+	}
+}
+
+func (r meshRegion) restoreGroup(file string) error {
+	_, err := server.RestoreGroup(*r.Config, fromFile(r.t, file))
 	return err
 }
 
@@ -144,6 +148,47 @@ func TestSurvival_RestoreBesideMajority(t *testing.T) {
 	all[0].rejects("region unfence --group --yes", "not fenced")
 }
 
+// The restored replica is the only voter, so it must not give up its vote because its region has been restored or rebuilt too.
+func TestSurvival_RestoreWithItsRegion(t *testing.T) {
+	_, all := startGroupRegions(t, 3)
+	all[0].do(enableSurvival)
+	all[0].putKey("k", "backed-up")
+	file, regional := all[0].groupBackup(""), t.TempDir()
+	wipe := func(r meshRegion) {
+		entries, _ := os.ReadDir(r.Config.DataDir)
+		for _, e := range entries {
+			if e.Name() != "group" && e.Name() != "identity" {
+				os.RemoveAll(filepath.Join(r.Config.DataDir, e.Name()))
+			}
+		}
+	}
+	allServe := func() {
+		for _, r := range all {
+			r.shows("kv get k", "backed-up")
+			r.succeeds("config put c " + r.Config.Region)
+			r.awaitGroup()
+		}
+	}
+	all[0].putKey("k", "lost")
+	all[0].restart(func() {
+		wipe(all[0])
+		if err := all[0].restoreGroup(file); err != nil {
+			t.Fatal(err)
+		}
+	})
+	allServe()
+
+	all[1].do("backup create --out %s", regional)
+	files, _ := filepath.Glob(filepath.Join(regional, "*"))
+	all[1].restart(func() {
+		wipe(all[1])
+		if _, _, err := server.Restore(t.Context(), *all[1].Config, fromFile(t, files[0])); err != nil {
+			t.Fatal(err)
+		}
+	})
+	allServe()
+}
+
 func TestSurvival_ScheduledBackups(t *testing.T) {
 	d, all := startGroupRegions(t, 3)
 	to := t.TempDir()
@@ -167,6 +212,9 @@ func TestSurvival_ScheduledBackups(t *testing.T) {
 	}
 	all[0].shows("doctor", "survives the loss of any one region (voters: 1 in dc1, 1 in dc2, 1 in dc3)")
 	all[0].shows("federation status", "voters in dc3 (witness)")
+	if out := all[0].do("region readiness"); strings.Contains(out, "must be adopted") || !strings.Contains(out, "voters in dc2: n1") {
+		t.Errorf("readiness: %s", out)
+	}
 
 	for _, lost := range []string{"dc2", "dc3"} {
 		if err := d.Kill(lost); err != nil {

@@ -156,14 +156,33 @@ func (h *Host) fetchIdentity(ctx context.Context, doc *pb.Region, t transport, d
 	return h.join(ctx, doc, t, dir)
 }
 
-// renew has the group admit a successor of a running replica. The replica keeps its vote if there is no majority for that.
+// renew has the group admit a successor of a running replica. The replica keeps its vote while the others are no majority,
+// because they could not remove it, and the group would stop.
 func (h *Host) renew(ctx context.Context, doc *pb.Region, t transport, created int64) bool {
+	if r := h.replica.Load(); r == nil || !r.dispensable() {
+		return false
+	}
 	dir := t.history.folder.replicaDir(max(successor(created), h.fence().FencedAt))
 	if err := h.join(ctx, doc, t, dir); err != nil {
 		_ = os.RemoveAll(dir) // if the group has admitted it, the running replica is retired and joins again
 		return false
 	}
 	return true
+}
+
+// dispensable reports whether the other voters that this replica hears are a majority.
+func (r *replica) dispensable() bool {
+	voters, others := 0, 0
+	for _, n := range r.store.Nodes() {
+		if n.Role != roster.Voter && n.Role != roster.Leaving {
+			continue
+		}
+		voters++
+		if n.Role == roster.Voter && n.Alive && !n.Self {
+			others++
+		}
+	}
+	return others > voters/2
 }
 
 // fence returns the state of this region's fence. It is zero if that cannot be read.

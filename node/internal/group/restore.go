@@ -62,7 +62,7 @@ func Restore(dir, server string, host [16]byte, read func(region.RestoreConfig) 
 	if err := atomicfile.Sync(string(staging)); err != nil {
 		return restored, err
 	}
-	if err := os.Rename(string(staging), string(f.history(number))); err != nil {
+	if err := atomicfile.Rename(string(staging), string(f.history(number))); err != nil {
 		return restored, err
 	}
 	return restored, f.sync()
@@ -145,8 +145,8 @@ func (r *replica) raise(ctx context.Context) error {
 		}
 	}
 	done := record.TxnOp{Type: record.TxnPut, Key: settingKey(raisedName), Value: strconv.AppendInt(nil, r.history, 10)}
-	ops = append(ops, record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: done.Key.Shard, Writer: writer("restore"), Then: []record.TxnOp{done}}})
-	for _, op := range ops {
+	txn := &record.Txn{Shard: done.Key.Shard, Writer: writer("restore"), Then: []record.TxnOp{done}}
+	for _, op := range append(ops, record.Op{Type: record.OpTxn, Txn: txn}) {
 		if _, err := r.store.Propose(ctx, op); err != nil && !fault.Is(err, fault.Compacted) {
 			return err
 		}

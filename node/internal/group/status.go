@@ -40,7 +40,9 @@ func (h *Host) Status() *pb.GroupStatus {
 	out.SurvivesLoss, out.Preferred = out.GetAvailable() && r.store.SurvivesLoss(), byID[all.preferred].GetRegion()
 	for ns, s := range all.namespaces {
 		if s.State != stateOff {
-			out.Namespaces = append(out.Namespaces, &pb.SurvivingNamespace{Tenant: ns.Tenant, Namespace: ns.Namespace, State: s.State, Waiting: s.Waiting})
+			out.Namespaces = append(out.Namespaces, &pb.SurvivingNamespace{
+				Tenant: ns.Tenant, Namespace: ns.Namespace, State: s.State, Waiting: s.Waiting,
+			})
 		}
 	}
 	slices.SortFunc(out.Namespaces, func(a, b *pb.SurvivingNamespace) int {
