@@ -56,9 +56,9 @@ func newWorld(t *testing.T) *world {
 	h.Server, err = New(Config{
 		Region: auditedRegion{h.region, log}, Views: h.views, Audit: Audit{Log: log}, Principal: tokens.Or(nobody), RegionName: "dc1", Node: "n1",
 		Proxies: bothTenants{}, Rollouts: bothTenants{}, Heartbeats: unknownSecond{},
-		Federation: placedTenants{&fakeFederation{node: "n1"}},
+		Federation: placedTenants{&fakeFederation{node: "n1"}}, Survival: noChange{},
 		Adopter: adoption.New(adoption.Config{
-			Here: &local.Region{Store: h.region}, Peers: peering.New(peering.Config{Here: &local.Region{}}),
+			Here: &local.Region{Store: h.region}, Peers: peering.New(peering.Config{Here: &local.Region{Store: h.region}}),
 		}),
 		SecretParts: secrets.Parts{Store: store.New(h.region, h.views, &clearKeys{})},
 		Metrics:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, shopMarker, rivalMarker) }),
@@ -72,6 +72,13 @@ func newWorld(t *testing.T) *world {
 	w.serveProxies(t)
 	h.serve(t)
 	return w
+}
+
+// noChange accepts each setting of survival.
+type noChange struct{}
+
+func (noChange) Set(context.Context, *pb.SetSurvivalRequest, string) (*pb.SetSurvivalResponse, error) {
+	return &pb.SetSurvivalResponse{}, nil
 }
 
 // serveProxies registers and runs the services that Envoy calls.

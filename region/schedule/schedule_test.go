@@ -66,7 +66,7 @@ func (s *scene) schedule(every, changes time.Duration, recipients ...string) {
 		return err == nil
 	})
 	s.await("the first backup", func() bool {
-		w := s.runner.running()["main"]
+		w := s.runner.running()[job{schedule: "main"}]
 		return w != nil && proto.Equal(w.schedule, want) && s.state() == "ok"
 	})
 }
@@ -82,7 +82,7 @@ func (s *scene) write(size int) uint64 {
 }
 
 func (s *scene) state() string {
-	if w := s.runner.running()["main"]; w != nil {
+	if w := s.runner.running()[job{schedule: "main"}]; w != nil {
 		return w.now().status(w.schedule).GetState()
 	}
 	return ""
@@ -154,7 +154,7 @@ func TestSchedule_Outage(t *testing.T) {
 func idleScene(t *testing.T) *scene {
 	s := newScene(t, time.Hour, time.Hour)
 	s.await("the first look for changes", func() bool {
-		p := s.runner.running()["main"].now()
+		p := s.runner.running()[job{schedule: "main"}].now()
 		return p.covered.After(p.full.Time)
 	})
 	return s
@@ -172,7 +172,7 @@ func TestSchedule_ResumesWithoutAHole(t *testing.T) {
 	s := idleScene(t)
 	s.write(1)
 	s.schedule(2*time.Hour, time.Hour) // a file of changes
-	w := s.runner.running()["main"]
+	w := s.runner.running()[job{schedule: "main"}]
 	s.await("the changes", func() bool { return w.now().covered.After(w.now().began) })
 	between := s.write(1)
 	s.write(1)
