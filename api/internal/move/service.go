@@ -86,8 +86,10 @@ func (s *Service) MoveHome(ctx context.Context, req *pb.MoveHomeRequest) (_ *pb.
 	case survives && o.Prefix == "":
 		return s.chooseLeader(ctx, req)
 	}
-	if err := s.Adopter.CheckPlacing(o.Space, in.Namespace, o.Prefix, o.To); err != nil {
-		return nil, err
+	if s.Views.View().PeersWithGroup() {
+		if err := s.Adopter.CheckPlacing(o.Space, in.Namespace, o.Prefix, o.To); err != nil {
+			return nil, err
+		}
 	}
 	resp.Progress, err = s.Adopter.Move(ctx, o)
 	return resp, err
@@ -121,6 +123,9 @@ func (s *Service) SetSurvival(ctx context.Context, req *pb.SetSurvivalRequest) (
 	// All tenants share the group's members and its leader.
 	if err := s.Decide(ctx, access.Request{Verb: access.VerbAdmin, Kind: access.KindRegion}); err != nil {
 		return nil, err
+	}
+	if s.Survival == nil {
+		return nil, fault.New(fault.Unsupported, "this server cannot take part in a group")
 	}
 	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err
