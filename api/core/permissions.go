@@ -132,10 +132,10 @@ func Implied(p *access.Principal, verb access.Verb, ref registry.Ref, m proto.Me
 		for _, name := range secretspec.Exposes(m) {
 			all = append(all, On(access.VerbReveal, record.KindSecret, ref.Tenant, ref.Namespace, name))
 		}
-	case registry.TrafficPolicy:
-		if m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_TENANT && ref.Namespace == registry.DefaultNamespace {
-			all = append(all, tenantWide(verb, ref))
-		}
+	}
+	traffic, ok := m.(registry.TrafficPolicy)
+	if ok && traffic.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_TENANT && ref.Namespace == registry.DefaultNamespace {
+		all = append(all, tenantWide(verb, ref))
 	}
 	if ref.Kind == record.KindFrontend && (m != nil || verb == access.VerbPut || verb == access.VerbDelete) {
 		// It captures addresses for the callers in all namespaces.

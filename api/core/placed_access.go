@@ -78,6 +78,8 @@ func (p *placed) unforeseen(request any) (all []access.Request, crossesTenants b
 			{Verb: access.VerbDiscover, Kind: access.KindService, Match: access.MatchPrefix},
 			{Verb: access.VerbDiscover, Kind: access.KindConsumer, Match: access.MatchPrefix},
 		}
+	case p.rollback && p.kind == record.KindTransform: // the version can have error pages from other namespaces
+		all = []access.Request{{Verb: access.VerbPut, Kind: access.KindRoute, Match: access.MatchPrefix}}
 	}
 	refs := []registry.Ref{registry.RefTo(p.kind, *p.tenant, *p.namespace, p.name)}
 	for _, x := range p.items {

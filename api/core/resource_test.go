@@ -2,8 +2,11 @@ package core
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -68,6 +71,33 @@ func TestImplied_AccessWithCredentialsOfAnotherNamespace(t *testing.T) {
 		if got := Implied(nil, access.VerbPut, registry.RefTo(record.KindAccess, "shop", namespace, "p"), m); !reflect.DeepEqual(got, want) {
 			t.Errorf("in %s: got %v, want %v", namespace, got, want)
 		}
+	}
+}
+
+func TestMayWrite_PolicyForTheTenant(t *testing.T) {
+	target := &pb.Target{Kind: pb.TargetKind_TARGET_KIND_TENANT}
+	ofDefault := &Caller{Principal: access.Principal{Name: "ann", Role: access.RoleOperator, Tenant: "shop", Namespace: "default"}}
+	for kind, m := range map[record.Kind]registry.TrafficPolicy{
+		record.KindAccess: &pb.Access{}, record.KindTransform: &pb.Transform{}, record.KindLimit: &pb.Limit{},
+	} {
+		fields := m.ProtoReflect()
+		ref := registry.RefTo(kind, "shop", "default", "p")
+		if err := mayWrite(ofDefault, access.VerbPut, ref, m); err != nil {
+			t.Fatalf("%T for the namespace: %v", m, err)
+		}
+		fields.Set(fields.Descriptor().Fields().ByName("target"), protoreflect.ValueOfMessage(target.ProtoReflect()))
+		if err := mayWrite(ofDefault, access.VerbPut, ref, m); err == nil {
+			t.Errorf("%T: a writer of one namespace may target the tenant", m)
+		}
+	}
+}
+
+func TestUnforeseen_RollbackOfTransform(t *testing.T) {
+	p := &placed{tenant: new("shop"), namespace: new("blog"), kind: record.KindTransform, verb: access.VerbPut, rollback: true}
+	p.write = new(*pb.WriteOptions)
+	all, _ := p.unforeseen(nil)
+	if want := (access.Request{Verb: access.VerbPut, Kind: access.KindRoute, Match: access.MatchPrefix}); !slices.Contains(all, want) {
+		t.Errorf("got %v, want %v for error_pages.from", all, want)
 	}
 }
 
