@@ -23,6 +23,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // Check says who sent a request, or how to answer it.
@@ -43,7 +44,11 @@ func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Ch
 }
 
 func checkOf(ctx context.Context) (*pb.AuthCheck, error) {
-	if texts := metadata.ValueFromIncomingContext(ctx, registry.AuthCheckMetadata); len(texts) == 1 {
+	texts := metadata.ValueFromIncomingContext(ctx, registry.AuthCheckMetadata)
+	if len(texts) == 0 {
+		texts = metadata.ValueFromIncomingContext(ctx, policy.AuthCheckMetadataLevel8)
+	}
+	if len(texts) == 1 {
 		check := &pb.AuthCheck{}
 		if encoded, err := base64.RawURLEncoding.DecodeString(texts[0]); err == nil && proto.Unmarshal(encoded, check) == nil {
 			return check, nil

@@ -25,6 +25,8 @@ const (
 	// AuthCheckMetadata is the gRPC metadata key under which proxies send a pb.AuthCheck to that
 	// service, in base64url without padding.
 	AuthCheckMetadata = "supercluster-auth-check"
+	// AuthCheckMetadataLevel8 replaces it for a check that the service of release 0.4.0 would misread, so that it fails there.
+	AuthCheckMetadataLevel8 = "supercluster-auth-check-8"
 	// AuthTokenMetadata is the metadata key for the name of the header in which the proxy has
 	// already looked for a token.
 	AuthTokenMetadata = "supercluster-auth-token-header"
@@ -54,10 +56,18 @@ func ConsumerNamespace(m *pb.Access) string {
 	return cmp.Or(m.GetConsumerNamespace(), m.GetNamespace())
 }
 
-// BorrowsCredentials reports whether a policy names the consumers or the service of another namespace, or a
-// set of users. A server below feature level 8 would ask the wrong ones.
+// BorrowsCredentials reports whether a policy names the consumers or the service of another namespace, an origin, or a
+// set of users. A server below feature level 8 would ask the wrong ones, or none.
 func BorrowsCredentials(m *pb.Access) bool {
-	return m.GetConsumerNamespace()+m.GetExternal().GetNamespace()+m.GetBasic().GetUserSet() != ""
+	return m.GetConsumerNamespace()+m.GetExternal().GetNamespace()+m.GetExternal().GetOrigin()+m.GetBasic().GetUserSet() != ""
+}
+
+// AuthCheckKey returns the metadata key under which proxies send the check of a policy.
+func AuthCheckKey(m *pb.Access) string {
+	if m.GetBasic().GetUserSet() != "" {
+		return AuthCheckMetadataLevel8
+	}
+	return AuthCheckMetadata
 }
 
 // TakesClaims reports whether a policy accepts tokens or logins.

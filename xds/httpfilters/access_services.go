@@ -58,7 +58,9 @@ func authenticating(level *pb.Access, later []*pb.Access, id identity) (*extauth
 		read = append(read, "cookie", "accept", "x-forwarded-proto")
 	}
 	service := authorizationService(ir.AuthCluster, envoyconf.RetryOnSafe, durationpb.New(limit))
-	service.GrpcService.InitialMetadata = []*corev3.HeaderValue{{Key: registry.AuthCheckMetadata, Value: base64.RawURLEncoding.EncodeToString(encoded)}}
+	service.GrpcService.InitialMetadata = []*corev3.HeaderValue{
+		{Key: policy.AuthCheckKey(level), Value: base64.RawURLEncoding.EncodeToString(encoded)},
+	}
 	if j := level.GetJwt(); registry.ProxyVerifies(j) { // for the challenges of a 401
 		name := cmp.Or(j.GetHeader(), "authorization")
 		service.GrpcService.InitialMetadata = append(service.GrpcService.InitialMetadata, metadataValue(registry.AuthTokenMetadata, name))
