@@ -148,7 +148,7 @@ func (p *publisher) joinInbound(b *batch, mesh *ir.Mesh, ks *kindState, c *clien
 	}
 	if s.inbound[key] == nil {
 		s.inbound[key] = &inbound{service: k, key: key, redirected: key.redirected(k), clients: map[*ownSets]*client{}}
-		s.inbound[key].readBorrowers(p.view, mesh, registry.BorrowingIn(p.view, k.In()))
+		s.inbound[key].readBorrowers(p.view, mesh, mesh.Borrowers(k))
 		ks.sidecars.noteLender(k, s.inbound[key])
 	}
 	in := s.inbound[key]

@@ -94,6 +94,8 @@ type Endpoints struct {
 	Near string
 	// Backups is as in Cluster. Checked is set if proxies run a check.
 	Backups, Checked bool
+	// NeedServerName has the sidecars that forward to the default port only if the client sends its server name.
+	NeedServerName map[netip.AddrPort]bool
 }
 
 // Role is the role of a client. It determines which services a wildcard covers.

@@ -56,6 +56,9 @@ type Mesh struct {
 	regionsOf map[registry.ServiceKey][]uint32
 	// meshGateways are the gateways of other regions as of the last plan, by namespace.
 	meshGateways map[string][]*registry.InstanceView
+	// lenders are the default clusters of the other services that the sidecars of a service run as. borrowers is the reverse.
+	lenders   map[registry.ServiceKey][]string
+	borrowers map[string]map[registry.ServiceKey]struct{}
 	// queued are services that still have to be planned again, such as all services of a region whose rank changed.
 	// order lists them for planning. It may lack services that were queued later, and contain some that were planned
 	// since.
@@ -116,6 +119,8 @@ func New(tenant, region string, domains ...string) *Mesh {
 		pins:       map[registry.ServiceKey]map[pin]int{},
 		regions:    map[uint32]*remoteRegion{},
 		regionsOf:  map[registry.ServiceKey][]uint32{},
+		lenders:    map[registry.ServiceKey][]string{},
+		borrowers:  map[string]map[registry.ServiceKey]struct{}{},
 		queued:     map[registry.ServiceKey]struct{}{},
 
 		splitting:    map[registry.ServiceKey]struct{}{},
@@ -138,7 +143,7 @@ func plainDomains(domains []string) []string {
 // from the last view; the first step must have c.All. Services of which only the order of regions changed are queued
 // for PlanQueued, since there may be very many.
 func (m *Mesh) Step(v *registry.View, reach *plan.Reach, c registry.Changes) Diff {
-	touched := inOrder(m.touchedServices(v, c))
+	touched := m.withBorrowers(inOrder(m.touchedServices(v, c)))
 	m.joins.step(v, touched, m.now)
 	m.locateGuests(v, reach)
 	m.Queue(m.reordered(v, reach))

@@ -57,6 +57,7 @@ func (s *step) service(k registry.ServiceKey) {
 		sv, ok = nil, false
 	}
 	m.indexRegions(k, sv)
+	m.indexLenders(k, sv)
 	if ok {
 		in := k.In()
 		policies := m.policies(s.view, append(general(in), in.Target(pb.TargetKind_TARGET_KIND_SERVICE, k.Name))...)
@@ -82,7 +83,8 @@ func (s *step) service(k registry.ServiceKey) {
 // cluster stores a cluster and its endpoints.
 func (s *step) cluster(c Cluster, p plan.Plan) {
 	m := s.mesh
-	if sv, ok := s.view.Service(c.Service); ok {
+	sv, exists := s.view.Service(c.Service)
+	if exists {
 		m.joins.postpone(s.view, sv, &p)
 		c.TLS, c.ProxyProtocol = sv.Definition.GetTls(), sv.Definition.GetProxyProtocol()
 		c.TLSAddresses, c.HostSNI = registry.TLSAddresses(sv.Definition), registry.SendsHostNames(sv.Definition)
@@ -101,6 +103,9 @@ func (s *step) cluster(c Cluster, p plan.Plan) {
 	e := endpointsOf(c, &p)
 	if zones {
 		e.Near = m.client.Region
+	}
+	if exists && m.trust != nil && c.Port == "" {
+		e.NeedServerName = needServerName(s.view, sv)
 	}
 	c.Resolved = e.toResolve(m.resolver)
 	c.LacksSockets = c.lacksSockets(&p, e)

@@ -43,7 +43,7 @@ func Divide(c ir.Cluster, e *ir.Endpoints) Assignments {
 	// gRPC sends SNI only with an experimental option, of which xDS says nothing. Without SNI, a sidecar
 	// forwards to the default port, whereas a mesh gateway closes the connection.
 	mutual := func(ep plan.Endpoint) bool {
-		return ep.Mutual && ep.Host == "" && (c.Port == "" || ep.Addr.Port() != ep.SidecarPort)
+		return ep.Mutual && ep.Host == "" && (c.Port == "" || ep.Addr.Port() != ep.SidecarPort) && !e.NeedServerName[ep.Addr]
 	}
 	a := Assignments{Plain: only(e, e.Name, plain), Mutual: only(e, MutualName(e.Name), mutual), UseMutual: true}
 	for _, tier := range e.Tiers {

@@ -91,3 +91,14 @@ func TestListener_Names(t *testing.T) {
 		}
 	}
 }
+
+func TestDivide_LeavesOutSidecarsThatNeedAServerName(t *testing.T) {
+	own, borrowed := netip.MustParseAddrPort("10.0.0.1:21000"), netip.MustParseAddrPort("10.0.0.2:21000")
+	l := plan.Locality{Endpoints: []plan.Endpoint{
+		{Addr: own, Mutual: true, SidecarPort: 21000}, {Addr: borrowed, Mutual: true, SidecarPort: 21000},
+	}}
+	e := &ir.Endpoints{Tiers: []plan.Tier{{Localities: []plan.Locality{l}}}, NeedServerName: map[netip.AddrPort]bool{borrowed: true}}
+	if got := endpointsOf(Divide(ir.Cluster{}, e).Mutual.Tiers); len(got) != 1 || got[0].Addr != own {
+		t.Errorf("got %+v, want only %v", got, own)
+	}
+}
