@@ -39,6 +39,10 @@ func builtinAccess(p ir.Policies) *pb.BuiltinAccess {
 		if x := level.GetExternal(); x != nil {
 			l.External = builtinExternal(x, p.ExternalCluster(level), nearest[n].headersBeyond(trusted[n]))
 		}
+		fetchesKeys := level.GetJwt() != nil && !policy.ProxyVerifies(level.GetJwt())
+		if level.GetExternal().GetOrigin() != "" || fetchesKeys && level.GetConsumerNamespace() != "" {
+			l.Owner = level.GetTenant() + "/" + level.GetNamespace()
+		}
 		out.Levels = append(out.Levels, l)
 	}
 	return out

@@ -213,7 +213,9 @@ type BuiltinAccessLevel struct {
 	// As in the policy.
 	LiteralPaths bool `protobuf:"varint,10,opt,name=literal_paths,json=literalPaths,proto3" json:"literal_paths,omitempty"`
 	// The external service, if any.
-	External      *BuiltinExternalAuthorization `protobuf:"bytes,11,opt,name=external,proto3" json:"external,omitempty"`
+	External *BuiltinExternalAuthorization `protobuf:"bytes,11,opt,name=external,proto3" json:"external,omitempty"`
+	// The policy's `TENANT/NAMESPACE`, if it makes the proxy connect to a URL and `credentials` does not have that namespace.
+	Owner         string `protobuf:"bytes,12,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,6 +325,13 @@ func (x *BuiltinAccessLevel) GetExternal() *BuiltinExternalAuthorization {
 		return x.External
 	}
 	return nil
+}
+
+func (x *BuiltinAccessLevel) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 // An access rule. An empty list matches every request.
@@ -598,7 +607,7 @@ const file_supercluster_v1_builtin_access_proto_rawDesc = "" +
 	"namespaces\x18\x02 \x03(\tR\n" +
 	"namespaces\"L\n" +
 	"\rBuiltinAccess\x12;\n" +
-	"\x06levels\x18\x01 \x03(\v2#.supercluster.v1.BuiltinAccessLevelR\x06levels\"\xf1\x03\n" +
+	"\x06levels\x18\x01 \x03(\v2#.supercluster.v1.BuiltinAccessLevelR\x06levels\"\x87\x04\n" +
 	"\x12BuiltinAccessLevel\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\rR\bposition\x12\x16\n" +
 	"\x06remove\x18\x02 \x03(\tR\x06remove\x126\n" +
@@ -614,7 +623,8 @@ const file_supercluster_v1_builtin_access_proto_rawDesc = "" +
 	"\rconsumer_from\x18\t \x01(\rR\fconsumerFrom\x12#\n" +
 	"\rliteral_paths\x18\n" +
 	" \x01(\bR\fliteralPaths\x12I\n" +
-	"\bexternal\x18\v \x01(\v2-.supercluster.v1.BuiltinExternalAuthorizationR\bexternal\"\xdb\x02\n" +
+	"\bexternal\x18\v \x01(\v2-.supercluster.v1.BuiltinExternalAuthorizationR\bexternal\x12\x14\n" +
+	"\x05owner\x18\f \x01(\tR\x05owner\"\xdb\x02\n" +
 	"\x11BuiltinAccessRule\x12\x18\n" +
 	"\amethods\x18\x01 \x03(\tR\amethods\x12\x14\n" +
 	"\x05paths\x18\x02 \x03(\tR\x05paths\x12\x18\n" +

@@ -85,7 +85,7 @@ func (s *Set) Settled(ctx context.Context) { s.consumers.settled(ctx) }
 func (s *Set) Check(p *pb.BuiltinPolicies, scope *filter.Scope) (filter.Filter, error) {
 	var levels []*level
 	for _, m := range p.GetAccess().GetLevels() {
-		if err := s.foreign.check(m.GetCredentials().GetPolicy()); err != nil {
+		if err := s.foreign.check(m); err != nil {
 			// An error would reject the whole host, including the routes of other namespaces.
 			s.log.Warn("a route responds with 503", "host", scope.Host, "error", err)
 			return unverifiable(err), nil
