@@ -38,6 +38,33 @@ func podInTwoServices(m *mesh) {
 	m.succeeds("client", fetch("left"), "both")
 }
 
+// As with Patroni, the Endpoints move to the new leader.
+func serviceWithoutSelector(m *mesh) {
+	m.apply(object("v1", "Service", "leader", "spec: {ports: [{name: http, port: 80}]}"))
+	m.run(ordinary("member-0", serveCaller, httpPort), ordinary("member-1", serveName+idle, httpPort))
+	lead := func(pod string) {
+		m.apply(object("v1", "Endpoints", "leader",
+			"subsets: [{addresses: [{ip: "+m.get("pod/"+pod, "{.status.podIP}")+"}], ports: [{name: http, port: 8080}]}]"))
+	}
+	lead("member-0")
+	m.succeeds("client", fetch("leader/cgi-bin/env"), "/ns/apps/service/client")
+	lead("member-1")
+	m.succeeds("client", fetch("leader"), "member-1")
+	m.cli("intention", "deny", "client", "leader")
+	m.fails("client", fetch("leader"), "403 Forbidden")
+}
+
+func lateClaimedService(m *mesh) {
+	m.apply(object("v1", "ServiceAccount", "claimed", "") + object("v1", "ServiceAccount", "early", ""))
+	m.kubectl("run", "early", "--image", busyboxImage, "--labels", "app=early", "--overrides", `{"spec": {"serviceAccountName": "early"}}`,
+		"--", "sleep", "1d")
+	_, err := m.tryApply(serviceFor("claimed", "early", httpPort, ""))
+	if err == nil || !strings.Contains(err.Error(), "would not protect it") {
+		m.t.Errorf("creating a Service that does not reach its pod returned %v", err)
+	}
+	m.apply(serviceFor("unclaimed", "early", httpPort, ""))
+}
+
 func identityRequiresBinding(m *mesh) {
 	m.apply(object("v1", "ServiceAccount", "payments", "") + serviceFor("payments", "payments", httpPort, ""))
 	m.run(workload{name: "relabelled", script: serveName + idle})

@@ -68,6 +68,8 @@ func TestMesh(t *testing.T) {
 	m.test("InvalidPods", invalidPods)
 	m.test("PodInNoService", func(m *mesh) { m.awaitEvent("client", "NoService", "client") })
 	m.test("PodInTwoServices", podInTwoServices)
+	m.test("ServiceWithoutSelector", serviceWithoutSelector)
+	m.test("LateClaimedService", lateClaimedService)
 	m.test("IdentityRequiresBinding", identityRequiresBinding)
 
 	m.test("ReplacedPod", replacedPod)

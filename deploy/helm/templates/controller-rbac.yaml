@@ -17,7 +17,7 @@ metadata:
 rules:
   - {apiGroups: [""], resources: [namespaces, nodes, pods, serviceaccounts, services], verbs: [list, watch]}
   - {apiGroups: [""], resources: [limitranges, resourcequotas], verbs: [list, watch]}
-  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list]}
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
   - {apiGroups: [""], resources: [namespaces], resourceNames: [kube-system], verbs: [get]}
   # Server-side apply creates an object under its name, so `create` can be limited to it.
   - {apiGroups: [""], resources: [configmaps], resourceNames: [supercluster-ca], verbs: [get, create, patch, delete]}
@@ -30,7 +30,6 @@ rules:
   {{- if or .Values.controller.gatewayAPI .Values.controller.ingress }}
   # Listeners and backends can refer to certificates in any namespace.
   - {apiGroups: [""], resources: [secrets, configmaps], verbs: [get, list, watch]}
-  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
   # Policies keep protecting their routes after controller.customResources is turned off.
   {{- $policies := list }}
   {{- $definitions := list }}

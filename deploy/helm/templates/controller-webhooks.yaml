@@ -78,6 +78,16 @@ webhooks:
       - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE], scope: Namespaced}
       - {apiGroups: [""], apiVersions: [v1], resources: [pods/ephemeralcontainers], operations: [UPDATE], scope: Namespaced}
     {{- include "supercluster.webhookScope" . | nindent 4 }}
+  - name: services.supercluster.io
+    clientConfig:
+      service: {name: {{ $name }}, namespace: {{ quote .Release.Namespace }}, path: /verify-service}
+    rules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [services], operations: [CREATE, UPDATE], scope: Namespaced}
+    {{- include "supercluster.webhookScope" . | nindent 4 }}
+      - name: new-selector
+        expression: >-
+          has(object.spec.selector) &&
+          (request.operation == 'CREATE' || !has(oldObject.spec.selector) || object.spec.selector != oldObject.spec.selector)
   {{- if .Values.controller.customResources }}
   # While no replica is ready, as just after the installation, a resource is stored and then validated in its status.
   # A dry run fails instead, because it has no status.

@@ -66,7 +66,8 @@ func newInjector(services ...kube.Object) *Injector {
 		Granted: func(_ context.Context, pod *corev1.Pod, service string) bool {
 			return pod.Spec.ServiceAccountName == "bound" && (service == "web" || service == "replicas")
 		},
-		Taken: func(_ context.Context, _ *corev1.Pod, service string) bool { return service == "taken" },
+		Taken:    func(_ context.Context, _ *corev1.Pod, service string) bool { return service == "taken" },
+		Upgraded: func(context.Context) (bool, error) { return true, nil },
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -39,6 +40,7 @@ type Namespace struct {
 	// Pods have not finished, and own their address if they have one.
 	Pods     []*corev1.Pod
 	Services []corev1.Service
+	Slices   []discoveryv1.EndpointSlice
 	// Zones has the zone of each node.
 	Zones map[string]string
 	// MayAssume reports whether a ServiceAccount may run as a service.
@@ -104,6 +106,8 @@ type builder struct {
 	populated map[string]bool
 	// migrating has the services with ready pods that predate injection and cannot be registered.
 	migrating map[string]bool
+	// manual has the Services without a selector that are in the mesh, in order of precedence.
+	manual []*Manual
 }
 
 // Plan computes the records of the namespace.
@@ -111,11 +115,15 @@ func (n *Namespace) Plan() *Plan {
 	b := &builder{Namespace: n, members: map[string][]member{}, populated: map[string]bool{}, migrating: map[string]bool{}}
 	b.optedOut = map[string][]member{}
 	b.Plan.Targets, b.Plan.meshed = Targets{}, map[ServicePort]bool{}
+	b.adoptManual()
 	for _, pod := range slices.SortedFunc(slices.Values(n.Pods), func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) }) {
 		b.place(pod)
 	}
 	for _, group := range b.groups() {
 		b.addGroup(group)
+	}
+	for _, m := range b.manual {
+		b.addService([]*corev1.Service{m.Service})
 	}
 	b.divertOthers()
 	return &b.Plan
@@ -202,7 +210,7 @@ func (b *builder) addService(fronts []*corev1.Service) {
 		}
 	}
 	for _, m := range members {
-		b.addInstance(main.Name, m, ports, slices.Contains(m.selecting, main) && (publishUnready || isReady(m.pod)))
+		b.addInstance(main.Name, m, ports, slices.Contains(m.selecting, main) && (publishUnready || b.readyIn(main, m.pod)))
 	}
 	for _, alias := range fronts[1:] {
 		b.addAlias(alias, ports, members)

@@ -25,6 +25,11 @@ const (
 	Exclusive
 )
 
+// Admits reports whether a Service with this claim to its name reaches a pod that may not run as it.
+func (c Claim) Admits(pod *corev1.Pod, service string) bool {
+	return c < ByAccount || c == ByAccount && slices.Contains(inject.FirstSelectedBy(pod), service)
+}
+
 // member is a pod that belongs to a service.
 type member struct {
 	pod       *corev1.Pod
@@ -49,7 +54,8 @@ func (b *builder) place(pod *corev1.Pod) {
 			account, service, b.bindingAdvice(account, service))
 		return
 	}
-	if len(selecting) == 0 {
+	// Endpoints give a pod calls, but no identity.
+	if selecting = append(selecting, b.listing(pod)...); len(selecting) == 0 {
 		b.Plan.Warn(pod, NoService, "No Service selects the pod. It makes calls as %s, but is not registered as an instance", service)
 		return
 	}
@@ -103,9 +109,7 @@ func (b *builder) deselected(m member) bool {
 
 // reaches reports whether a Service that selects a pod may send it calls, although the pod has another identity.
 func (b *builder) reaches(service string, pod *corev1.Pod) bool {
-	claim := b.ClaimOf(service)
-	return claim < ByAccount || claim == ByAccount && slices.Contains(inject.FirstSelectedBy(pod), service) ||
-		b.MayAssume(inject.Account(pod), service)
+	return b.ClaimOf(service).Admits(pod, service) || b.MayAssume(inject.Account(pod), service)
 }
 
 // placeWithoutSidecar registers a pod that may run as its service. Its other Services stay outside the mesh

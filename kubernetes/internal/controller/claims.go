@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/inject"
+	"supercluster/region/record"
 )
 
 // boundNames has the service names that bindings of others grant. The namespace is empty if a binding covers the tenant.
@@ -177,9 +179,7 @@ func (r *reconciler) nameIsGranted(ctx context.Context, pod *corev1.Pod, service
 // nameIsTaken reports whether a new pod would be denied a binding of its own for a Service that selects it.
 // If that is unknown, the pod asks for that identity.
 func (r *reconciler) nameIsTaken(ctx context.Context, pod *corev1.Pod, service string) bool {
-	var accounts corev1.ServiceAccountList
-	err := r.live.List(ctx, &accounts, kube.InNamespace(pod.Namespace)) // the cache may lack an account from the same apply
-	taken := slices.ContainsFunc(accounts.Items, func(a corev1.ServiceAccount) bool { return a.Name == service })
+	taken, err := r.accountExists(ctx, pod.Namespace, service)
 	if err == nil && !taken {
 		var claim catalog.Claim
 		claim, err = r.currentClaim(ctx, pod.Namespace, service)
@@ -189,6 +189,41 @@ func (r *reconciler) nameIsTaken(ctx context.Context, pod *corev1.Pod, service s
 		log.FromContext(ctx).Error(err, "cannot check the identity of a new pod", "service", service)
 	}
 	return err == nil && taken
+}
+
+// accountExists asks the API server, because the cache may lack an account from the same apply.
+func (r *reconciler) accountExists(ctx context.Context, namespace, name string) (bool, error) {
+	var accounts corev1.ServiceAccountList
+	err := r.live.List(ctx, &accounts, kube.InNamespace(namespace))
+	return slices.ContainsFunc(accounts.Items, func(a corev1.ServiceAccount) bool { return a.Name == name }), err
+}
+
+// isUpgraded reports whether the region lets a pod be an instance of several services. A feature level never falls.
+func (r *reconciler) isUpgraded(ctx context.Context) (bool, error) {
+	if r.upgraded.Load() {
+		return true, nil
+	}
+	status, err := r.region.cluster.GetStatus(ctx, &pb.GetStatusRequest{})
+	if status.GetFeatureLevel() >= record.LevelSurvival {
+		r.upgraded.Store(true)
+	}
+	return r.upgraded.Load(), err
+}
+
+// joins reports whether a running pod is known to become an instance of a Service that starts to select it.
+func (r *reconciler) joins(ctx context.Context, pod *corev1.Pod, service string) bool {
+	upgraded, levelErr := r.isUpgraded(ctx)
+	claim, claimErr := r.currentClaim(ctx, pod.Namespace, service)
+	exists, accountErr := r.accountExists(ctx, pod.Namespace, service)
+	granted, grantErr := r.checkAssume(ctx, pod.Namespace, grant{inject.Account(pod), service})
+	if err := errors.Join(levelErr, claimErr, accountErr, ignore(fault.NotFound, grantErr)); err != nil {
+		log.FromContext(ctx).Error(err, "cannot check the pods of a Service", "service", service)
+		return false
+	}
+	if exists {
+		claim = max(claim, catalog.ByAccount)
+	}
+	return upgraded && (granted || claim.Admits(pod, service))
 }
 
 // advise answers the questions that a plan has about identities. The first error is stored in failed.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"supercluster/kubernetes/internal/catalog"
@@ -27,17 +28,20 @@ type contents struct {
 
 func (r *reconciler) readCluster(ctx context.Context, namespace string) (*contents, error) {
 	var (
-		pods     corev1.PodList
-		services corev1.ServiceList
-		accounts corev1.ServiceAccountList
+		pods      corev1.PodList
+		services  corev1.ServiceList
+		accounts  corev1.ServiceAccountList
+		endpoints discoveryv1.EndpointSliceList
 	)
 	in := kube.InNamespace(namespace)
-	if err := errors.Join(r.cache.List(ctx, &pods, in), r.cache.List(ctx, &services, in), r.cache.List(ctx, &accounts, in)); err != nil {
+	err := errors.Join(r.cache.List(ctx, &pods, in), r.cache.List(ctx, &services, in), r.cache.List(ctx, &accounts, in),
+		r.cache.List(ctx, &endpoints, in))
+	if err != nil {
 		return nil, err
 	}
 	c := &contents{Namespace: catalog.Namespace{Tenant: r.Tenant, Name: namespace, Cluster: r.cluster, Owner: r.owner(), Zones: map[string]string{}}}
 	c.Services = slices.DeleteFunc(services.Items, func(s corev1.Service) bool { return r.ofChart(&s) })
-	c.hasAccount = map[string]bool{}
+	c.Slices, c.hasAccount = endpoints.Items, map[string]bool{}
 	for i := range accounts.Items {
 		account := &accounts.Items[i]
 		c.hasAccount[account.Name] = true

@@ -42,7 +42,7 @@ func TestController(t *testing.T) {
 		"unguarded":   testUnguarded,
 		"pod-binding": testPodBinding, "claims": testClaims, "several-services": testSeveralServices, "tls-port": testTLSPort,
 		"stable-identity": testStableIdentity, "deselected": testDeselected, "alias-backend": testAliasBackend,
-		"switch-delay": testSwitchDelay, "manual-endpoints": testManualEndpoints,
+		"switch-delay": testSwitchDelay, "manual-endpoints": testManualEndpoints, "joins": testJoins,
 		"odd-account": testOddAccount, "opted-out": testOptedOut, "old-region": testOldRegion,
 		"endpoints": testEndpoints, "mesh-backend": testMeshBackend, "gateway-class": withGateways(testGatewayClass),
 		"gateway-programmed": withGateways(testProgrammed), "gateway-status": withGateways(testRouteStatus),

@@ -180,14 +180,6 @@ func (d *demands) Resolve(s *corev1.Service, b gatewayapi.Backend) (service, por
 	return target.Service, target.Port
 }
 
-// affected returns the namespace of an EndpointSlice if gateways may use it.
-func (d *demands) affected(_ context.Context, slice kube.Object) []ctrl.Request {
-	if demand := d.of(slice.GetNamespace()); !demand.partial && len(demand.Backends) == 0 {
-		return nil
-	}
-	return []ctrl.Request{requestFor(slice.GetNamespace())}
-}
-
 // planBackends adds the Services that gateways use to the plan.
 func (p *pass) planBackends(ctx context.Context) error {
 	used := map[string][]catalog.ServicePort{}

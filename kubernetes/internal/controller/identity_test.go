@@ -3,6 +3,8 @@ package controller
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +24,7 @@ func (f *fixture) expectIdentity(labels, account, want string) {
 	f.check(err)
 	var request admission.Request
 	request.Namespace, request.Object.Raw = "shop", raw
-	injector := admit.Injector{Config: f.Config, Cache: f.live, Live: f.live, Granted: f.nameIsGranted, Taken: f.nameIsTaken}
+	injector := admit.Injector{Config: f.Config, Cache: f.live, Live: f.live, Granted: f.nameIsGranted, Taken: f.nameIsTaken, Upgraded: f.isUpgraded}
 	patches, err := json.Marshal(injector.Handle(f.t.Context(), request).Patches)
 	f.check(err)
 	if !strings.Contains(string(patches), `"--service=`+want+`"`) {
@@ -122,13 +124,59 @@ func testSwitchDelay(f *fixture) {
 
 func testManualEndpoints(f *fixture) {
 	f.web()
-	for name, address := range map[string]string{"leader": "127.0.1.1", "outside": "127.0.2.1"} {
-		f.service(name, "192.0.2.2", "", "{port: 80}")
-		f.slice(name, "IPv4", "{port: 8080}", "{addresses: ["+address+"]}")
+	second := f.pod("web-2", "127.0.1.2", "app: none", "web", "web")
+	f.service("leader", "192.0.2.2", "", "{name: sql, port: 5432}")
+	leader := f.slice("leader", "IPv4", "{name: sql, port: 7000}", "{addresses: [127.0.1.1]}")
+	f.account("claimed")
+	for name, more := range map[string]string{"mixed": ", {addresses: [127.0.2.1]}", "claimed": ""} {
+		f.service(name, "192.0.2.3", "", "{port: 80}")
+		f.slice(name, "IPv4", "{port: 8080}", "{addresses: [127.0.1.1]}"+more)
 	}
-	f.expect(webBinding, webService, webFrontend, webInstance)
-	f.expectEvent("the intentions of leader do not apply")
-	if strings.Contains(f.allEvents(), "outside") {
+	f.service("outside", "192.0.2.4", "", "{port: 80}")
+	f.slice("outside", "IPv4", "{port: 8080}", "{addresses: [127.0.2.1]}")
+	expect := func(want string) {
+		f.t.Helper()
+		f.must(f.Reconcile(f.t.Context(), requestFor("shop")))
+		got := slices.DeleteFunc(f.records(), func(line string) bool {
+			return !regexp.MustCompile(`^\w+ (leader|mixed|claimed|outside)`).MatchString(line)
+		})
+		if want = "frontend leader [192.0.2.2] leader 5432=," + want + "service leader TCP sql=5432/TCP"; strings.Join(got, ",") != want {
+			f.t.Errorf("got %q, want %s", got, want)
+		}
+	}
+	expect("instance leader/web-1 127.0.1.1:7000 map[sql:7000] sidecar=15008 a PASSING as web,")
+	f.expectEvent("with a sidecar, so calls to its cluster IP do not use mutual TLS. Its pods reject them in strict mode, " +
+		"and the intentions of mixed do not apply")
+	f.expectEvent("the intentions of claimed do not apply")
+	if strings.Contains(f.allEvents(), "intentions of outside") {
 		f.t.Errorf("a Service without meshed pods has an event:\n%s", f.seen)
+	}
+
+	leader.Endpoints = nil
+	f.check(f.live.Update(f.t.Context(), leader))
+	expect("")
+	f.slice("leader", "IPv4", "{name: sql, port: 7000}", "{addresses: ["+second.Status.PodIP+"], conditions: {ready: false}}")
+	expect("instance leader/web-2 127.0.1.2:7000 map[sql:7000] sidecar=15008 a CRITICAL as web,")
+	if why, err := f.unguarded(f.t.Context(), "shop", "leader"); err != nil || !strings.HasPrefix(why, "the pod web-2 does not redirect") {
+		f.t.Errorf("the Service is unguarded because %q, %v", why, err)
+	}
+}
+
+func testJoins(f *fixture) {
+	_, _, pod := f.web()
+	f.account("account")
+	for name, account := range map[string]string{"bound": "other", "granted": "web"} {
+		f.put(&pb.Resource{Value: &pb.Resource_Binding{Binding: &pb.Binding{
+			Tenant: f.Tenant, Name: name, Services: []string{name}, Subjects: f.subjects("shop", account),
+		}}})
+	}
+	for name, want := range map[string]bool{"free": true, "granted": true, "account": false, "bound": false} {
+		if got := f.joins(f.t.Context(), pod, name); got != want {
+			f.t.Errorf("the pod joins %s: %v", name, got)
+		}
+	}
+	f.restart()
+	if f.fail = failing[*pb.GetStatusRequest]; f.joins(f.t.Context(), pod, "free") {
+		f.t.Error("the pod joins although the feature level is unknown")
 	}
 }

@@ -42,6 +42,8 @@ type reconciler struct {
 
 	// overview is nil until the issuer is known to belong to this cluster.
 	overview atomic.Pointer[overview]
+	// upgraded is set once the region has been seen with the feature level for catalog.Namespace.SharesSidecars.
+	upgraded atomic.Bool
 	// states has a *state for each namespace that is labelled or may have records.
 	states sync.Map
 	// demands is nil unless the controller runs gateways.
@@ -185,7 +187,6 @@ func (p *pass) planMesh(ctx context.Context, o *overview) ([]string, error) {
 	c.HasFrontend = func(service string) bool { return p.have.frontends[service] != nil }
 	p.advise(ctx, o, c, &err)
 	p.plan = c.Plan()
-	p.warnManualEndpoints(ctx, c)
 	return c.accounts, err
 }
 

@@ -23,8 +23,6 @@ type records struct {
 	claims map[string]catalog.Claim
 	// grants has the region's answers about accounts that claim a service of another name.
 	grants map[grant]bool
-	// manual has the addresses of the Services without a selector, which expire with the records.
-	manual map[string]map[string]bool
 	// hasNamespace is set once the namespace is known to exist.
 	hasNamespace bool
 }
@@ -44,7 +42,6 @@ func (r *reconciler) readRegion(ctx context.Context, namespace string) (*records
 	have := &records{
 		readAt: r.now(), bindings: map[string]*pb.Binding{}, services: map[string]*pb.Service{}, frontends: map[string]*pb.Frontend{},
 		instances: map[instanceKey]*pb.Instance{}, shared: map[string]bool{}, grants: map[grant]bool{}, claims: map[string]catalog.Claim{},
-		manual: map[string]map[string]bool{},
 	}
 	for _, l := range []struct{ kind, namespace, prefix string }{
 		{"binding", "", r.bindingPrefix(namespace)}, {"service", namespace, ""}, {"frontend", namespace, ""},

@@ -95,10 +95,11 @@ func (r *reconciler) addWebhooks(manager ctrl.Manager, certificate *admit.Certif
 	server := manager.GetWebhookServer()
 	injector := &admit.Injector{
 		Config: r.Config, Cache: manager.GetCache(), Live: manager.GetAPIReader(), ServiceWait: time.Second,
-		Granted: r.nameIsGranted, Taken: r.nameIsTaken,
+		Granted: r.nameIsGranted, Taken: r.nameIsTaken, Upgraded: r.isUpgraded,
 	}
 	server.Register("/inject", &admission.Webhook{Handler: injector})
 	server.Register("/verify", &admission.Webhook{Handler: admission.HandlerFunc(admit.Verify)})
+	server.Register("/verify-service", &admission.Webhook{Handler: admit.ServiceVerifier{Live: manager.GetAPIReader(), Joins: r.joins}})
 	// The manager starts the certificate's loop after the webhook server, and once the caches are filled.
 	ready := func(*http.Request) error {
 		_, err := certificate.Get(nil)

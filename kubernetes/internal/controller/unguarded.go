@@ -2,15 +2,18 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/inject"
 )
 
@@ -48,19 +51,28 @@ func (r *reconciler) unguarded(ctx context.Context, namespace, name string) (str
 	return "", nil
 }
 
-// podsOf returns a Service, and the pods with an address that it selects, by name. There are none if it does not exist.
+// podsOf returns a Service, and the pods with an address that it leads to, by name. There are none if it does not exist.
 func (r *reconciler) podsOf(ctx context.Context, namespace, name string) (*corev1.Service, []*corev1.Pod, error) {
 	service := &corev1.Service{}
-	if err := r.cache.Get(ctx, kube.ObjectKey{Namespace: namespace, Name: name}, service); err != nil || !inject.HasSelector(service) {
+	if err := r.cache.Get(ctx, kube.ObjectKey{Namespace: namespace, Name: name}, service); err != nil {
 		return service, nil, kube.IgnoreNotFound(err)
 	}
-	var list corev1.PodList
-	if err := r.cache.List(ctx, &list, kube.InNamespace(namespace), kube.MatchingLabels(service.Spec.Selector)); err != nil {
+	var (
+		list      corev1.PodList
+		endpoints discoveryv1.EndpointSliceList
+	)
+	in := kube.InNamespace(namespace)
+	err := errors.Join(r.cache.List(ctx, &list, in, kube.MatchingLabels(service.Spec.Selector)), r.cache.List(ctx, &endpoints, in))
+	if err != nil {
 		return nil, nil, err
+	}
+	leadsTo := func(*corev1.Pod) bool { return inject.HasSelector(service) }
+	if manual := catalog.ManualOf(service, endpoints.Items); manual != nil {
+		service, leadsTo = manual.Service, manual.Has
 	}
 	var pods []*corev1.Pod
 	for i := range list.Items {
-		if pod := &list.Items[i]; pod.Status.PodIP != "" && !finished(pod) {
+		if pod := &list.Items[i]; pod.Status.PodIP != "" && !finished(pod) && leadsTo(pod) {
 			pods = append(pods, pod)
 		}
 	}

@@ -38,7 +38,7 @@ func emptyNode() *metav1.PartialObjectMetadata {
 func (r *reconciler) watch(ctx context.Context, m ctrl.Manager) error {
 	watched := []kube.Object{&corev1.Namespace{}, &corev1.ServiceAccount{}, &corev1.Service{}, &corev1.Pod{}}
 	// Every replica has the informers, for its webhooks and so that a new leader starts at once.
-	for _, object := range append(watched, emptyNode(), &corev1.LimitRange{}, &corev1.ResourceQuota{}) {
+	for _, object := range append(watched, emptyNode(), &discoveryv1.EndpointSlice{}, &corev1.LimitRange{}, &corev1.ResourceQuota{}) {
 		if _, err := m.GetCache().GetInformer(ctx, object); err != nil {
 			return err
 		}
@@ -54,8 +54,9 @@ func (r *reconciler) watch(ctx context.Context, m ctrl.Manager) error {
 	for _, object := range watched {
 		b = b.Watches(object, enqueue)
 	}
+	b = b.Watches(&discoveryv1.EndpointSlice{}, handler.EnqueueRequestsFromMapFunc(r.affectedBySlice))
 	if r.demands != nil {
-		b = b.WatchesRawSource(source.Func(r.demands.start)).Watches(&discoveryv1.EndpointSlice{}, handler.EnqueueRequestsFromMapFunc(r.demands.affected))
+		b = b.WatchesRawSource(source.Func(r.demands.start))
 	}
 	if err := b.WithEventFilter(predicate.Funcs{UpdateFunc: changed}).Complete(r); err != nil {
 		return err
@@ -89,6 +90,15 @@ func (r *reconciler) affected(ctx context.Context, object kube.Object) []ctrl.Re
 		requests = append(requests, requestFor(rivals[i].Namespace))
 	}
 	return requests
+}
+
+// affectedBySlice returns the namespace of an EndpointSlice if it does not follow from a selector, or if gateways may use it.
+func (r *reconciler) affectedBySlice(_ context.Context, slice kube.Object) []ctrl.Request {
+	selected := slice.GetLabels()[discoveryv1.LabelManagedBy] == "endpointslice-controller.k8s.io"
+	if demand := r.demands.of(slice.GetNamespace()); selected && !demand.partial && len(demand.Backends) == 0 {
+		return nil
+	}
+	return []ctrl.Request{requestFor(slice.GetNamespace())}
 }
 
 func requestFor(namespace string) ctrl.Request {
