@@ -50,7 +50,7 @@ func TestCustomResources(t *testing.T) {
 			t.Errorf("%s: got %v, want an error with %q", spec, err, want)
 		}
 	}
-	invalid := customResource("AccessPolicy", "internal", fmt.Sprintf(policy, "allow: [{clients: [10.0.0.0/33]}]"))
+	invalid := customResource("AccessPolicy", "internal", fmt.Sprintf(policy, "allow: [{clients: ['1:2:3']}]"))
 	tryInvalid := func(mode string) (string, error) {
 		_, err := shop.try(invalid, "kubectl", "-n", "shop", "apply", "--dry-run="+mode, "-f", "-")
 		return fmt.Sprint(err), nil
@@ -80,6 +80,11 @@ kubectl -n shop create secret tls shop-tls --cert tls.crt --key tls.key`)
 	shop.kubectl("delete", "intention/web-orders", "crd/flags.supercluster.io")
 	// An invalid resource is stored then, but a dry run does not claim that it is valid.
 	shop.contains(shop.must(tryInvalid("server")), "failed calling webhook")
+	// The definition itself rejects the most common errors.
+	for rule, want := range map[string]string{"clients: [10.0.0.0/33]": "not a valid IP", "paths: [admin]": "with a slash"} {
+		_, err := shop.tryApply(customResource("AccessPolicy", "internal", fmt.Sprintf(policy, "deny: [{"+rule+"}]")))
+		shop.contains(fmt.Sprint(err), want)
+	}
 	shop.apply(invalid + customResource("Intention", "broken", "{source: a b, destination: orders, action: deny}") +
 		customResource("Intention", "stuck", "{source: a b, destination: cart, action: deny}"))
 	r.kubectl("scale", "deployment/sc-controller", "--replicas=1")

@@ -72,7 +72,12 @@ spec:
                           or CIDR ranges such as `10.0.0.0/8`. Default: all addresses.
                           Limit: at most 64 entries of up to 64 characters.'
                         items:
+                          maxLength: 64
                           type: string
+                          x-kubernetes-validations:
+                            - message: is not a valid IP address or CIDR range
+                              rule: self.matches('^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:.]+(%.+|/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$')
+                        maxItems: 64
                         nullable: true
                         type: array
                       consumers:
@@ -96,7 +101,12 @@ spec:
                           Default: all paths. Limit: at most 16 entries of up to 1,024
                           characters.'
                         items:
+                          maxLength: 1024
                           type: string
+                          x-kubernetes-validations:
+                            - message: must start with a slash
+                              rule: self.startsWith('/')
+                        maxItems: 16
                         nullable: true
                         type: array
                       plans:
@@ -107,6 +117,7 @@ spec:
                         nullable: true
                         type: array
                     type: object
+                  maxItems: 32
                   nullable: true
                   type: array
                 api_key:
@@ -160,7 +171,12 @@ spec:
                           or CIDR ranges such as `10.0.0.0/8`. Default: all addresses.
                           Limit: at most 64 entries of up to 64 characters.'
                         items:
+                          maxLength: 64
                           type: string
+                          x-kubernetes-validations:
+                            - message: is not a valid IP address or CIDR range
+                              rule: self.matches('^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:.]+(%.+|/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$')
+                        maxItems: 64
                         nullable: true
                         type: array
                       consumers:
@@ -184,7 +200,12 @@ spec:
                           Default: all paths. Limit: at most 16 entries of up to 1,024
                           characters.'
                         items:
+                          maxLength: 1024
                           type: string
+                          x-kubernetes-validations:
+                            - message: must start with a slash
+                              rule: self.startsWith('/')
+                        maxItems: 16
                         nullable: true
                         type: array
                       plans:
@@ -195,6 +216,7 @@ spec:
                         nullable: true
                         type: array
                     type: object
+                  maxItems: 32
                   nullable: true
                   type: array
                 external:

@@ -16,8 +16,8 @@ import (
 	"supercluster/registry"
 )
 
-// The definitions check only the structure of a spec. The webhook of the controller rejects the other errors, in the
-// words of `supercluster apply`.
+// The definitions check the structure of a spec, and the addresses and paths of access rules. The webhook of the controller
+// rejects the other errors, in the words of `supercluster apply`.
 
 func writeDefinitions(kinds []kind, out string) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
@@ -125,6 +125,9 @@ func specSchema(k kubekinds.Kind, m protoreflect.MessageDescriptor) object {
 		// An invalid update could otherwise take the policy away from its old target.
 		immutable("self.target == oldSelf.target", "target cannot be changed: create a policy for the new target, and then delete this one")
 	}
+	if k.Record == record.KindAccess {
+		checkAccessRules(spec)
+	}
 	if k.Record == record.KindCertificate {
 		nameSecrets(spec)
 	}
@@ -138,6 +141,28 @@ func specSchema(k kubekinds.Kind, m protoreflect.MessageDescriptor) object {
 }
 
 func property(schema object, name string) object { return schema["properties"].(object)[name].(object) }
+
+const octetPattern = `(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])`
+
+// clientPattern matches every address and network that an access rule accepts, and no other one of IPv4.
+const clientPattern = `^((` + octetPattern + `[.]){3}` + octetPattern + `(/(3[0-2]|[12]?[0-9]))?` +
+	`|[0-9a-fA-F]*:[0-9a-fA-F:.]+(%.+|/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$`
+
+// checkAccessRules lets the API server reject typing errors that would close routes, also while no controller runs.
+// It estimates the cost of a rule from the limits, which are those of the API.
+func checkAccessRules(spec object) {
+	check := func(list object, items, length int, rule, message string) {
+		list["maxItems"] = items
+		list["items"] = object{"type": "string", "maxLength": length, "x-kubernetes-validations": []object{{"rule": rule, "message": message}}}
+	}
+	for _, name := range []string{"allow", "deny"} {
+		rules := property(spec, name)
+		rules["maxItems"] = 32
+		rule := rules["items"].(object)
+		check(property(rule, "clients"), 64, 64, "self.matches('"+clientPattern+"')", "is not a valid IP address or CIDR range")
+		check(property(rule, "paths"), 16, 1024, "self.startsWith('/')", "must start with a slash")
+	}
+}
 
 // nameCredentials replaces the hashes of a consumer with the name of a Secret.
 func nameCredentials(spec object) {
