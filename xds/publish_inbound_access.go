@@ -21,6 +21,20 @@ func (all *sidecars) accessOf(v *registry.View, k registry.ServiceKey) (ir.Inbou
 	return a, ok
 }
 
+// forgedOf returns the services of a sidecar that have an ir.ClientForger, which is also kept until the next step.
+func (all *sidecars) forgedOf(v *registry.View, in *inbound) []registry.ServiceKey {
+	served := []registry.ServiceKey{in.service}
+	for _, b := range in.borrowers {
+		served = append(served, b.service.Key)
+	}
+	return slices.DeleteFunc(served, func(k registry.ServiceKey) bool {
+		if _, known := all.forged[k]; !known {
+			all.forged[k] = ir.ClientForger(v, k) != ""
+		}
+		return !all.forged[k]
+	})
+}
+
 // readAccess reads the access policies of the services that a sidecar serves, and reports whether they have changed.
 func (p *publisher) readAccess(all *sidecars, in *inbound) (changed bool) {
 	var now []sidecar.Access
@@ -31,6 +45,12 @@ func (p *publisher) readAccess(all *sidecars, in *inbound) (changed bool) {
 	for _, b := range in.borrowers {
 		if a, ok := all.accessOf(p.view, b.service.Key); ok {
 			now = append(now, sidecar.Access{InboundAccess: a, Service: b.service.Key, Ports: registry.PortNumbers(b.service, b.instance)})
+		}
+	}
+	if len(now) > 0 {
+		forged := all.forgedOf(p.view, in)
+		for n := range now {
+			now[n].Forged = forged
 		}
 	}
 	changed, in.access = !slices.EqualFunc(in.access, now, sidecar.Access.Same), now
@@ -60,9 +80,9 @@ func (in *inbound) shareClusters(b *batch) {
 	in.called = clusters
 }
 
-// stepInboundAccess follows the gateways that access policies exempt, and the clusters that they call.
+// stepInboundAccess follows the gateways that access policies exempt, what can forge their clients, and the clusters that they call.
 func (p *publisher) stepInboundAccess(b *batch, all *sidecars, c registry.Changes, d ir.Diff) {
-	exposed := len(c.Routes)+len(c.Gateways) > 0
+	exposed := len(c.Routes)+len(c.Gateways)+len(c.Targets) > 0
 	if !exposed && len(d.Clusters) == 0 {
 		return
 	}

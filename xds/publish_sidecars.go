@@ -21,9 +21,10 @@ import (
 // sidecars are the resources that the sidecars of a tenant have beyond those of their group.
 type sidecars struct {
 	services map[registry.ServiceKey]*inboundService
-	// guarded are the instances that enforce an access policy, and access caches those policies during one step.
+	// guarded are the instances that enforce an access policy, and access and forged are caches for one step.
 	guarded map[*inbound]struct{}
 	access  map[registry.ServiceKey]ir.InboundAccess
+	forged  map[registry.ServiceKey]bool
 	// upstreams are by cluster.
 	upstreams map[string]*upstream
 	templates sidecar.Templates
@@ -117,7 +118,7 @@ func (p *publisher) attachSidecar(mesh *ir.Mesh, ks *kindState, c *client) (*aud
 	}
 	if ks.sidecars.services == nil {
 		ks.sidecars = sidecars{services: map[registry.ServiceKey]*inboundService{}, upstreams: map[string]*upstream{}}
-		ks.sidecars.lenders = map[registry.ServiceKey][]string{}
+		ks.sidecars.lenders, ks.sidecars.forged = map[registry.ServiceKey][]string{}, map[registry.ServiceKey]bool{}
 		ks.sidecars.guarded, ks.sidecars.access = map[*inbound]struct{}{}, map[registry.ServiceKey]ir.InboundAccess{}
 	}
 	own := &ownSets{resources.Cluster: newWildcardSet(), resources.Listener: newWildcardSet()}
@@ -216,6 +217,7 @@ func (p *publisher) leaveSidecar(ks *kindState, c *client, own *ownSets) {
 // its record, the definition of its service or the enforced policy changed.
 func (p *publisher) stepSidecars(b *batch, mesh *ir.Mesh, ks *kindState, c registry.Changes, d ir.Diff) {
 	clear(ks.sidecars.access)
+	clear(ks.sidecars.forged)
 	if len(ks.sidecars.services)+len(ks.sidecars.upstreams) == 0 {
 		return
 	}

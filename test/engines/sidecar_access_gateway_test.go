@@ -2,12 +2,16 @@ package engines
 
 import (
 	"net/http"
+	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
 
@@ -42,6 +46,12 @@ func TestSidecar_DeniesRewrittenPaths(t *testing.T) {
 		edge.awaitReply(http.StatusForbidden, "GET /app/staff", outside, "X-Envoy-External-Address: 192.0.2.7")
 		edge.awaitReply(http.StatusOK, "GET /app/staff", inside)
 		edge.awaitReply(http.StatusOK, "GET /app/other", outside)
+
+		m.protectDB(`allow {paths: "/app" paths: "/public"} allow {paths: "/staff" clients: "192.0.2.0/24"}`)
+		edge.awaitReply(http.StatusForbidden, "GET /app/other", inside)
+		edge.awaitReply(http.StatusForbidden, "GET /app/staff", outside)
+		edge.awaitReply(http.StatusOK, "GET /app/staff", inside)
+		edge.awaitReply(http.StatusOK, "GET /app/public", outside)
 	})
 }
 
@@ -66,6 +76,43 @@ func TestSidecar_JudgesTheClientOfAGatewayOnASharedPort(t *testing.T) {
 	check("192.0.2.70", "192.0.2.7")
 }
 
+func TestSidecar_DistrustsAForgeableClient(t *testing.T) {
+	app := rigApp(t)
+	p := newSharedPod(t, map[string]int{"db": app, "db-rw": app})
+	edge := p.rewritingEdge(t)
+	const (
+		sibling   = `access {name: "rw" target {kind: SERVICE name: "db-rw"} at_destination: true %s}`
+		transform = `transform {namespace: "front" name: "db" target {kind: ROUTE name: "db"}
+			request {headers {set {key: %q value: "192.0.2.1"}}}}`
+		raw = `gateway {namespace: "front" name: "raw" proxies: "none" explicit_routes: true
+			listeners {name: "raw" port: 1 protocol: LISTENER_PROTOCOL_TCP forward {backends {namespace: "default" service: %q}}}}`
+	)
+	for _, rules := range []string{`allow {clients: "127.0.0.0/8" clients: "192.0.2.0/24"}`, `deny {clients: "198.51.100.7"}`} {
+		p.r.Resource(t, sibling, rules)
+		for _, forger := range [][3]string{{transform, "x-envoy-external-address", "x-other"}, {raw, "db", "other"}} {
+			p.r.Resource(t, forger[0], forger[1])
+			edge.awaitReply(http.StatusForbidden, "GET /app/", "X-Forwarded-For: 192.0.2.7")
+			p.requireWarning(rules, `can write the client address that gateways report to service "db"`)
+			p.r.Resource(t, forger[0], forger[2])
+			edge.awaitReply(http.StatusOK, "GET /app/", "X-Forwarded-For: 192.0.2.7")
+			p.requireWarning(rules, "")
+		}
+	}
+	testxds.RequireNoNacks(t, p.meshRig)
+}
+
+// requireWarning checks the warning about a policy of db-rw. An empty text means that there is none.
+func (p sharedPod) requireWarning(rules, want string) {
+	p.t.Helper()
+	var policy pb.Access
+	if err := prototext.Unmarshal([]byte(`target {name: "db-rw"} at_destination: true `+rules), &policy); err != nil {
+		p.t.Fatal(err)
+	}
+	if got := strings.Join(ir.DestinationWarnings(p.r.View(), &policy), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+		p.t.Errorf("the warning is %q, want %q", got, want)
+	}
+}
+
 func TestSidecar_RejectsGatewaysOnASharedTCPPort(t *testing.T) {
 	app, _ := greeter(t)
 	p := newSharedPod(t, nil)
@@ -80,7 +127,9 @@ func TestSidecar_RejectsGatewaysOnASharedTCPPort(t *testing.T) {
 	p.r.Resource(t, `access {name: "rw" target {kind: SERVICE name: "db-rw"} at_destination: true deny {clients: "192.0.2.7"}}`)
 	wait.For(t, patience, "the rejection of the gateway", func() bool { return !gateway.greeted() })
 	wait.For(t, patience, "another caller", web.greeted)
+	p.requireWarning(`deny {clients: "192.0.2.7"}`, `the connections of gateways to service "db" are rejected`)
 	p.protectDB(`deny {clients: "192.0.2.7"}`)
+	p.requireWarning(`deny {clients: "192.0.2.7"}`, "")
 	wait.For(t, patience, "the gateway that rejects the same client", gateway.greeted)
 	testxds.RequireNoNacks(t, p.meshRig)
 }

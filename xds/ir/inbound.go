@@ -18,6 +18,8 @@ type InboundAccess struct {
 	// Gateways are the namespaces whose gateways lead to the service, and so have checked their requests. They are sorted.
 	// If there are any, the gateways of other tenants that serve the service's namespace count too.
 	Gateways []string
+	// Forgeable is set if others than the gateway can write GatewayClient; see ClientForger. It depends on the called service.
+	Forgeable bool
 }
 
 // InboundAccessOf returns what the sidecars of a service enforce, if anything.
@@ -26,12 +28,12 @@ func InboundAccessOf(v *registry.View, k registry.ServiceKey) (InboundAccess, bo
 	if levels == nil {
 		return InboundAccess{}, false
 	}
-	return InboundAccess{levels, gatewaysTo(v, k)}, true
+	return InboundAccess{Levels: levels, Gateways: gatewaysTo(v, k)}, true
 }
 
 // Same reports whether two are equal.
 func (a InboundAccess) Same(o InboundAccess) bool {
-	return merging.SameMessage(a.Levels, o.Levels) && slices.Equal(a.Gateways, o.Gateways)
+	return merging.SameMessage(a.Levels, o.Levels) && slices.Equal(a.Gateways, o.Gateways) && a.Forgeable == o.Forgeable
 }
 
 // SameInboundPolicies reports whether the sidecars of a service enforce the same access policies in two views.
@@ -84,12 +86,18 @@ func destinationLevels(v *registry.View, k registry.ServiceKey) *pb.AccessLevels
 // gatewaysTo returns InboundAccess.Gateways. Whoever runs a gateway can use its certificate for any request, so a gateway
 // counts only if the service is in its namespace or has been exposed through it.
 func gatewaysTo(v *registry.View, k registry.ServiceKey) []string {
+	all := append(exposing(v, k), k.Namespace)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// exposing returns the namespaces with a gateway that leads to a service.
+func exposing(v *registry.View, k registry.ServiceKey) (all []string) {
 	routes := map[registry.NamespaceKey][]*pb.Route{}
 	for _, r := range v.RoutesTo(k.In(), k.Name) {
 		in := registry.NamespaceOf(r.Key.Tenant, r.Key.Namespace)
 		routes[in] = append(routes[in], r.Route)
 	}
-	all := []string{k.Namespace}
 	for ns := range v.Namespaces(k.Tenant) {
 		for g := range v.Gateways(k.Tenant, ns.GetName()) {
 			if gatewayLeadsTo(v, g.Message, k, routes) {
@@ -98,8 +106,7 @@ func gatewaysTo(v *registry.View, k registry.ServiceKey) []string {
 			}
 		}
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	return all
 }
 
 // gatewayLeadsTo reports whether a gateway forwards connections to a service, or serves one of its routes.
@@ -110,9 +117,13 @@ func gatewayLeadsTo(v *registry.View, g *pb.Gateway, k registry.ServiceKey, rout
 			return true
 		}
 	}
+	return forwardsTo(g, k)
+}
+
+func forwardsTo(g *pb.Gateway, k registry.ServiceKey) bool {
 	return slices.ContainsFunc(g.GetListeners(), func(l *pb.GatewayListener) bool {
 		return slices.ContainsFunc(policy.ForwardedServices(l), func(b *pb.Backend) bool {
-			to := forwardPin(b, own.Namespace).service
+			to := forwardPin(b, registry.NamespaceOf(g.GetTenant(), g.GetNamespace()).Namespace).service
 			return to.Namespace == k.Namespace && to.Name == k.Name
 		})
 	})
@@ -188,5 +199,5 @@ func DestinationWarnings(v *registry.View, p *pb.Access) (all []string) {
 		all = append(all, fmt.Sprintf("service %q has a TCP port, on which its sidecars reject the connections that the policy "+
 			"could only judge by their requests: declare the port as HTTP", s.Key.Name))
 	}
-	return all
+	return append(all, gatewayWarnings(v, s, p)...)
 }

@@ -34,23 +34,27 @@ type Access struct {
 	Service registry.ServiceKey
 	// Ports are those of the application that belong to the service. Without any, it applies to all.
 	Ports []uint16
+	// Forged are the services of the sidecar that have an [ir.ClientForger].
+	Forged []registry.ServiceKey
 }
 
 // Same reports whether two are equal.
 func (a Access) Same(o Access) bool {
-	return a.InboundAccess.Same(o.InboundAccess) && a.Service == o.Service && slices.Equal(a.Ports, o.Ports)
+	return a.InboundAccess.Same(o.InboundAccess) && a.Service == o.Service && slices.Equal(a.Ports, o.Ports) &&
+		slices.Equal(a.Forged, o.Forged)
 }
 
 // accessOn returns the access policies of a port. A gateway has applied only that of the service which it calls, so
 // that one comes first, and the others have no gateways. called is zero for plaintext.
 func accessOn(all []Access, number uint16, called registry.ServiceKey) (on []ir.InboundAccess) {
 	for _, a := range all {
+		a.Forgeable = slices.Contains(a.Forged, called)
 		switch {
 		case len(a.Ports) > 0 && !slices.Contains(a.Ports, number):
 		case a.Service == called:
 			on = slices.Insert(on, 0, a.InboundAccess)
 		default:
-			on = append(on, ir.InboundAccess{Levels: a.Levels})
+			on = append(on, ir.InboundAccess{Levels: a.Levels, Forgeable: a.Forgeable})
 		}
 	}
 	return on
@@ -107,8 +111,9 @@ func (i *Instance) guardRoutes(host *routev3.VirtualHost) (err error) {
 	}
 	called, others := i.splitAccess()
 	all, unapplied := ir.InboundPolicies(i.access), ir.InboundPolicies(others)
+	forgeable := slices.ContainsFunc(i.access, func(a ir.InboundAccess) bool { return a.Forgeable })
 	if levels := ir.InboundPolicies(called).Access.GetLevels(); len(levels) > 0 {
-		configs := checked(httpfilters.GatewayAccess(unapplied, levels[len(levels)-1], asksService(unapplied)))
+		configs := checked(httpfilters.GatewayAccess(unapplied, levels[len(levels)-1], forgeable, asksService(unapplied)))
 		gateways := i.exemptGateways()
 		for _, id := range gateways.IDs {
 			add(configs, true, verifiedCaller(regexp.QuoteMeta(id)))
@@ -117,8 +122,8 @@ func (i *Instance) guardRoutes(host *routev3.VirtualHost) (err error) {
 			add(configs, true, verifiedCaller(regexp.QuoteMeta(prefix)+"[a-z0-9-]+"))
 		}
 	}
-	if namesClients(unapplied) {
-		add(checked(httpfilters.GatewayAccess(all, nil, asksService(all))), true, verifiedCaller(anyGateway))
+	if slices.ContainsFunc(unapplied.Access.GetLevels(), ir.NamesClients) {
+		add(checked(httpfilters.GatewayAccess(all, nil, forgeable, asksService(all))), true, verifiedCaller(anyGateway))
 	}
 	if asksService(all) {
 		add(checked(httpfilters.InboundAccess(all, true)), true)
@@ -128,13 +133,6 @@ func (i *Instance) guardRoutes(host *routev3.VirtualHost) (err error) {
 		return err
 	}
 	return i.Dialect.InboundHost(host)
-}
-
-func namesClients(p ir.Policies) bool {
-	return slices.ContainsFunc(p.Access.GetLevels(), func(level *pb.Access) bool {
-		rules := slices.Concat(level.GetAllow(), level.GetDeny())
-		return slices.ContainsFunc(rules, func(r *pb.AccessRule) bool { return len(r.GetClients()) > 0 })
-	})
 }
 
 func asksService(p ir.Policies) bool {
