@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testxds"
+	"supercluster/registry"
 	"supercluster/registry/plan"
 	"supercluster/xds/resources"
 )
@@ -238,5 +239,46 @@ func TestOutbound_RejectsWhatItCannotServe(t *testing.T) {
 		if err == nil {
 			t.Errorf("case %d was accepted", n)
 		}
+	}
+}
+
+// docs/kubernetes/injection.md states these sizes.
+func TestOutbound_CostOfOtherNamespacesIsLinear(t *testing.T) {
+	const namespaces, services, pods = 10, 10, 3
+	m, b := sidecarBench(t)
+	d := b.connectOutbound("web")
+	grow := func(round int) (size int) {
+		for n := round * namespaces; n < (round+1)*namespaces; n++ {
+			namespace := fmt.Sprint("team", n)
+			m.r.AddNamespace(t, 1, namespace, uint32(100+n))
+			for s := range services {
+				m.r.Define(t, &pb.Service{Namespace: namespace, Name: fmt.Sprint("s", s), Protocol: pb.Protocol_PROTOCOL_HTTP})
+				for p := range pods {
+					m.r.Register(t, fmt.Sprint("s", s), 80, withSidecarPort(15008), testxds.InNamespace(namespace), func(in *pb.Instance) {
+						in.Id, in.Address = fmt.Sprint(p), fmt.Sprintf("10.%d.%d.%d", n, s, p+1)
+						in.Metadata = map[string]string{registry.ControllerMetadata: "dc1/kubernetes"}
+					})
+				}
+			}
+		}
+		b.publishOutbound()
+		for _, set := range d.s.wildcards {
+			if set == nil {
+				continue
+			}
+			for _, e := range set.members {
+				size += len(e.res.message)
+				if e.res.expand != nil {
+					size += len(e.res.expand().Message)
+				}
+			}
+		}
+		return size
+	}
+	first, second, third := grow(0), grow(1), grow(2)
+	early, late := (second-first)/namespaces/services, (third-second)/namespaces/services
+	t.Logf("%d and then %d bytes for each service", early, late)
+	if early == 0 || late > early+early/20 || late > 3000 {
+		t.Error("the configuration grows too fast, or lacks the services")
 	}
 }

@@ -117,7 +117,7 @@ func (p *publisher) applyTraced(v *registry.View, c registry.Changes, push *push
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.view != nil {
-		c = p.deferChanges(p.view, v, c)
+		c = p.deferChanges(p.view, v, withStandIns(p.view, v, c))
 	}
 	p.view = v
 	p.latest.Store(v)

@@ -76,6 +76,9 @@ func For(v *registry.View, trust *workload.Trust, k registry.ServiceKey) Policy 
 	p.Rules = slices.Grow(p.Rules, len(intentions)) // rules are large, so they are allocated once
 	for _, i := range intentions {
 		p.Rules = append(p.Rules, r.rule(i))
+		if rule, ok := r.standInRule(i, p.Rules[len(p.Rules)-1]); ok {
+			p.Rules = append(p.Rules, rule)
+		}
 	}
 	sortRules(p.Rules)
 	return p

@@ -141,6 +141,10 @@ const maxRepeated = 512
 // the same callers. Envoy tries the policies in the order of their names, as Policy.Decide does within a rank.
 func matching(action pb.IntentionAction, p intention.Policy, rules []intention.Rule) *rbacv3.RBAC {
 	out := &rbacv3.RBAC{Action: rbacv3.RBAC_DENY, Policies: map[string]*rbacv3.Policy{}}
+	add := func(name string, policy *rbacv3.Policy) { // an intention has a second rule for the stand-ins of its source
+		policy.Principals = append(out.Policies[name].GetPrincipals(), policy.GetPrincipals()...)
+		out.Policies[name] = policy
+	}
 	groups := bySource(rules, action)
 	if p.DefaultAction == action {
 		groups = append(groups, []intention.Rule{{Action: action, Rank: intention.RankEveryone - 1, Callers: intention.Callers{Everyone: true}}})
@@ -154,13 +158,13 @@ func matching(action pb.IntentionAction, p intention.Policy, rules []intention.R
 		}
 		for _, r := range same {
 			if (len(same)-1)*len(exceptions) <= maxRepeated {
-				out.Policies[nameOf(r)] = except(calls(r), exceptions)
+				add(nameOf(r), except(calls(r), exceptions))
 			} else {
 				all = append(all, calls(r))
 			}
 		}
 		if len(all) > 0 {
-			out.Policies[nameOf(same[0])+"+others"] = except(anyOf(all...), exceptions)
+			add(nameOf(same[0])+"+others", except(anyOf(all...), exceptions))
 		}
 	}
 	return out

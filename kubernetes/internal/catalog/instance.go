@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/kubernetes/internal/inject"
 	"supercluster/registry"
+	"supercluster/registry/intention"
 	"supercluster/registry/valid"
 )
 
@@ -53,8 +54,12 @@ func (b *builder) addInstance(service string, m member, all ports, ready bool) {
 		if identity != service {
 			in.Identity = identity
 		}
-		if identity != service && b.deselected(m) {
+		switch {
+		case identity == service:
+		case b.deselected(m):
 			in.Metadata[registry.DeselectedMetadata] = identity
+		case identity == "default" || slices.Contains(b.Plan.Bound, pod):
+			in.Metadata[intention.StandInMetadata] = identity
 		}
 	}
 	b.Plan.Instances = append(b.Plan.Instances, Instance{in, pod, ready})
@@ -69,7 +74,7 @@ func isReady(pod *corev1.Pod) bool {
 func (b *builder) metadata(pod *corev1.Pod) map[string]string {
 	out := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(pod.Labels)) {
-		if len(key) <= maxLabelKey && len(out) < maxLabels && key != registry.DeselectedMetadata {
+		if len(key) <= maxLabelKey && len(out) < maxLabels && key != registry.DeselectedMetadata && key != intention.StandInMetadata {
 			out[key] = pod.Labels[key]
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/admit"
 	"supercluster/registry"
+	"supercluster/registry/intention"
 )
 
 // expectIdentity checks the service that the injector gives a new pod.
@@ -24,7 +25,9 @@ func (f *fixture) expectIdentity(labels, account, want string) {
 	f.check(err)
 	var request admission.Request
 	request.Namespace, request.Object.Raw = "shop", raw
-	injector := admit.Injector{Config: f.Config, Cache: f.live, Live: f.live, Granted: f.nameIsGranted, Taken: f.nameIsTaken, Upgraded: f.isUpgraded}
+	injector := admit.Injector{
+		Config: f.Config, Cache: f.live, Live: f.live, Granted: f.nameIsGranted, Taken: f.nameIsTaken, Upgraded: f.isUpgraded,
+	}
 	patches, err := json.Marshal(injector.Handle(f.t.Context(), request).Patches)
 	f.check(err)
 	if !strings.Contains(string(patches), `"--service=`+want+`"`) {
@@ -72,6 +75,13 @@ func testDeselected(f *fixture) {
 		}
 	}
 	expect("green", "")
+	f.pod("early", "127.0.1.3", "app: web", "default", "default")
+	f.check(f.resync())
+	for id, want := range map[string]string{"green": "preview", "early": "default", "standby": ""} {
+		if got := f.stored().instances[instanceKey{"active", id}].GetMetadata()[intention.StandInMetadata]; got != want {
+			f.t.Errorf("%s stands in as %q, want %q", id, got, want)
+		}
+	}
 	expect("standby", "") // the intentions of an account's name always apply
 	f.update(pod, func() { delete(pod.Labels, "track") })
 	expect("green", "preview")
@@ -176,7 +186,8 @@ func testJoins(f *fixture) {
 		}
 	}
 	f.restart()
-	if f.fail = failing[*pb.GetStatusRequest]; f.joins(f.t.Context(), pod, "free") {
+	f.fail = failing[*pb.GetStatusRequest]
+	if f.joins(f.t.Context(), pod, "free") {
 		f.t.Error("the pod joins although the feature level is unknown")
 	}
 }
