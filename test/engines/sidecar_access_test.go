@@ -70,14 +70,16 @@ func TestSidecar_EnforcesAccessForEveryCaller(t *testing.T) {
 		}
 
 		m.exposeDB("front")
-		if got := gateway.awaitReply(http.StatusOK, "GET /", "Verified-Subject: ann"); !strings.Contains(got, "verified-subject: ann") {
+		const reported = "X-Envoy-External-Address: 192.0.2.7"
+		got := gateway.awaitReply(http.StatusOK, "GET /", "Verified-Subject: ann", reported)
+		if !strings.Contains(got, "verified-subject: ann") {
 			t.Errorf("the identity that the gateway has verified is missing:\n%s", got)
 		}
-		claim := "GET /|X-Forwarded-Client-Cert: Hash=00;URI=" + gateway.id
+		claim := "GET /|" + reported + "|X-Forwarded-Client-Cert: Hash=00;URI=" + gateway.id
 		plain.expect(false, "GET /", claim)
 		client.expect(false, "GET /", claim)
 		m.r.Resource(t, `route {namespace: "front" name: "db" hosts: "db" backends {namespace: "default" service: "db"}}`) // for sidecars only
-		gateway.awaitReply(http.StatusForbidden, "GET /")
+		gateway.awaitReply(http.StatusForbidden, "GET /", reported)
 
 		m.protectDB(`allow {clients: "127.0.0.0/8"}`)
 		for _, c := range all {
