@@ -2,6 +2,7 @@ package limits
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -43,7 +44,7 @@ func (c connectionServer) Process(stream extprocv3.ExternalProcessor_ProcessServ
 		return err
 	}
 	if !ok {
-		return stream.Send(tooManyConnections())
+		return stream.Send(tooManyConnections(ctx))
 	}
 	defer s.disconnect(all...)
 	if err := stream.Send(&extprocv3.ProcessingResponse{Response: &extprocv3.ProcessingResponse_RequestHeaders{RequestHeaders: &extprocv3.HeadersResponse{}}}); err != nil {
@@ -81,9 +82,13 @@ func (s *Service) connectionsOf(ctx context.Context) ([]charge, error) {
 	return all, nil
 }
 
-func tooManyConnections() *extprocv3.ProcessingResponse {
+func tooManyConnections(ctx context.Context) *extprocv3.ProcessingResponse {
+	status := typev3.StatusCode_TooManyRequests
+	if slices.Contains(metadata.ValueFromIncomingContext(ctx, rule.StatusMetadata), "503") {
+		status = typev3.StatusCode_ServiceUnavailable
+	}
 	return &extprocv3.ProcessingResponse{Response: &extprocv3.ProcessingResponse_ImmediateResponse{ImmediateResponse: &extprocv3.ImmediateResponse{
-		Status: &typev3.HttpStatus{Code: typev3.StatusCode_TooManyRequests}, GrpcStatus: &extprocv3.GrpcStatus{Status: uint32(codes.ResourceExhausted)},
+		Status: &typev3.HttpStatus{Code: status}, GrpcStatus: &extprocv3.GrpcStatus{Status: uint32(codes.ResourceExhausted)},
 		Headers: &extprocv3.HeaderMutation{SetHeaders: []*corev3.HeaderValueOption{{Header: &corev3.HeaderValue{Key: "retry-after", RawValue: []byte("1")}}}},
 		Body:    []byte("too many connections\n"), Details: "connection_limit",
 	}}}

@@ -7530,6 +7530,14 @@ components:
                     description: |-
                         Enables TLS to the instances. It never replaces the `tls` of the service's definition.
                          Default: the `tls` of the service.
+                timeout:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long an attempt to connect can take, including the TLS handshake. Not valid in a listener's
+                         `forward`. Requires feature level 8.
+                         Default: `2s`.
+                         Limit: 1ms to 1h.
             description: The settings with which one route or listener connects to a service.
         BackendHeaders:
             type: object
@@ -8679,7 +8687,7 @@ components:
                 max:
                     type: integer
                     description: |-
-                        The maximum number that can be open. Further requests are rejected with status 429.
+                        The maximum number that can be open. Further requests are rejected.
                          Required.
                          Limit: 1 to 1,000,000.
                     format: uint32
@@ -8706,6 +8714,14 @@ components:
                         How long a request waits in the queue before it is rejected. Requires `queue`.
                          Default: `1m`.
                          Limit: 1ms to 1h.
+                status:
+                    type: integer
+                    description: |-
+                        The status of the response to a rejected request. The most specific policy that sets it decides for
+                         all connection limits. Requires feature level 8.
+                         Default: `429`.
+                         Limit: 429 or 503.
+                    format: uint32
             description: |-
                 A limit on the WebSockets, streams and in-flight requests that are open at the same time across
                  all proxies in a region. Idle connections are not counted.
@@ -12106,6 +12122,12 @@ components:
                     type: boolean
                     description: |-
                         Hashes the client's IP address.
+                         Default: `false`.
+                persistent:
+                    type: boolean
+                    description: |-
+                        Makes the cookie name an instance, so that a session stays there when instances are added. Requires
+                         `ttl` and feature level 8. Envoy hashes the cookie instead.
                          Default: `false`.
             description: |-
                 The request attribute that is hashed for session affinity. The first of `header`, `cookie` and
@@ -18336,6 +18358,16 @@ components:
                         The absolute path of the private key file. Must be set if `certificate` is a path, and is not
                          valid otherwise.
                          Limit: at most 1,024 characters.
+                hosts:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Reserves the certificate for these exact server names (SNI), for which it is preferred to all others.
+                         Only valid for `https` without `http3` and `acme`, and not for the first certificate. Requires feature
+                         level 8 and the built-in proxy: Envoy does not serve the certificate.
+                         Default: the names for which it is valid.
+                         Limit: at most 256 names in a listener.
             description: |-
                 A server certificate and its key: either a `certificate` resource in the gateway's namespace, or
                  PEM files on the host of each proxy.

@@ -22,6 +22,8 @@ const (
 	// Metadata, followed by a number from 0 on, has a limit of connections: the rule, KeySeparator, and the values of its key.
 	Metadata     = "supercluster-limit-"
 	KeySeparator = "#"
+	// StatusMetadata has the status for a request above a limit of connections, unless that is 429.
+	StatusMetadata = Metadata + "status"
 )
 
 // maxText is more than the longest rule that a policy can have, in bytes.

@@ -69,6 +69,7 @@ func Level8Fields(m proto.Message) (all []string) {
 		note(c.GetTls().GetInsecureSkipVerify(), "connection.tls.insecure_skip_verify")
 		note(c.GetTls().GetCertificate() != "", "connection.tls.certificate")
 		note(c.GetTls().GetThroughSidecars(), "connection.tls.through_sidecars")
+		note(c.GetTimeout() != nil, "connection.timeout")
 	}
 	for _, name := range policy.Level8Variables(m) {
 		note(true, "${"+name+"}")
@@ -82,6 +83,9 @@ func Level8Fields(m proto.Message) (all []string) {
 			}
 			note(len(l.GetForward()) > 0 && policy.ServesHTTP(l), "forward of an https listener")
 			note(len(l.GetClientCas()) > 0, "client_cas")
+			for _, c := range l.GetCertificates() {
+				note(len(c.GetHosts()) > 0, "certificates.hosts")
+			}
 			note(l.GetAcme() != nil, "acme")
 			note(l.GetKeepHeaderCase(), "keep_header_case")
 			note(l != nil && l.ExpectedResponses != nil, "expected_responses")
@@ -95,6 +99,10 @@ func Level8Fields(m proto.Message) (all []string) {
 		}
 		note(m.GetShortNames(), "short_names")
 		note(len(m.GetUpgrades()) > 0, "upgrades")
+	case *pb.Limit:
+		note(m.GetConnections().GetStatus() != 0, "connections.status")
+	case *pb.Resilience:
+		note(m.GetBalance().GetHash().GetPersistent(), "balance.hash.persistent")
 	case *pb.Instance:
 		note(m.GetIdentity() != "", "identity")
 	case *pb.Service:

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -64,7 +65,13 @@ func normalConnection(field string, at **pb.BackendConnection) error {
 		return nil
 	case c.GetProtocol() != "" && ConnectionProtocol(c) == pb.Protocol_PROTOCOL_UNSPECIFIED:
 		return fault.Field(field+".protocol", "%s must be http, http2 or grpc", valid.Quote(c.GetProtocol()))
-	case c.GetTls() == nil:
+	}
+	if c.GetTimeout() != nil {
+		if err := valid.Duration(field+".timeout", &c.Timeout, 0, time.Millisecond, time.Hour); err != nil {
+			return err
+		}
+	}
+	if c.GetTls() == nil {
 		return nil
 	}
 	return normalConnectionTLS(field+".tls", c.GetTls())

@@ -115,6 +115,9 @@ func normalConnections(c *pb.ConnectionLimit) error {
 	if c != nil && c.GetMax() == 0 {
 		return fault.Field("limit.connections.max", "is missing")
 	}
+	if status := c.GetStatus(); status != 0 && status != 429 && status != 503 {
+		return fault.Field("limit.connections.status", "%d must be 429 or 503", status)
+	}
 	if c.GetQueue() > 0 {
 		if err := valid.Duration("limit.connections.queue_timeout", &c.QueueTimeout, time.Minute, time.Millisecond, maxWait); err != nil {
 			return err

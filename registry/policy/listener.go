@@ -34,7 +34,7 @@ func NormalizeListener(field string, l *pb.GatewayListener) error {
 	if err := cmp.Or(fitsProtocol(field, l), normalClients(field, l), normalSessions(field, l), normalSeparateHosts(field+".separate_hosts", l)); err != nil {
 		return err
 	}
-	if err := cmp.Or(normalCertificates(field, l), normalClientCAs(field+".client_cas", l)); err != nil {
+	if err := cmp.Or(normalCertificates(field, l), normalReserved(field, l), normalClientCAs(field+".client_cas", l)); err != nil {
 		return err
 	}
 	return normalForwards(field, l)
@@ -131,6 +131,36 @@ func normalClientCAs(field string, l *pb.GatewayListener) error {
 			return err
 		}
 		l.ClientCas[host] = ca
+	}
+	return nil
+}
+
+// normalReserved checks the certificates with `hosts`.
+func normalReserved(field string, l *pb.GatewayListener) error {
+	all, taken := l.GetCertificates(), map[string]bool{}
+	for i, c := range all {
+		at := valid.Indexed(field+".certificates", i) + ".hosts"
+		repeats := func(other *pb.ServedCertificate) bool {
+			return other != c && other.GetCertificate() == c.GetCertificate()
+		}
+		switch {
+		case len(c.GetHosts()) == 0:
+		case l.GetProtocol() != pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS || l.GetHttp3() || l.GetAcme() != nil:
+			return fault.Field(at, "is only valid for protocol https without `http3` and `acme`")
+		case i == 0:
+			return fault.Field(at, "is not valid for the first certificate, which serves unknown names")
+		case slices.ContainsFunc(all, repeats):
+			return fault.Field(at, "is not valid for a certificate that is listed twice")
+		}
+		for _, host := range c.GetHosts() {
+			if valid.Host("", host) != nil || host != strings.ToLower(host) || strings.ContainsAny(host, "*[") || taken[host] {
+				return fault.Field(at, "%s must be an exact host name in lower case, and be listed once", valid.Quote(host))
+			}
+			taken[host] = true
+			if len(taken) > maxServed {
+				return fault.Field(at, "exceeds the limit of %d names in a listener", maxServed)
+			}
+		}
 	}
 	return nil
 }

@@ -76,6 +76,7 @@ func normalForwardBackend(field string, l *pb.GatewayListener, b *pb.Backend) er
 		{"request_headers", b.GetRequestHeaders() != nil},
 		{"response_headers", b.GetResponseHeaders() != nil},
 		{"connection.protocol", b.GetConnection().GetProtocol() != ""},
+		{"connection.timeout", b.GetConnection().GetTimeout() != nil},
 	} {
 		if f.there {
 			return fault.Field(field+"."+f.name, "is only valid for the backends of a route").WithHint("remove it")

@@ -122,6 +122,8 @@ func normalHash(field string, h *pb.Hash) error {
 		return fault.Field(field+".cookie", "%s is not a valid cookie name", valid.Quote(h.GetCookie())).WithHint("use letters, digits, hyphens and underscores")
 	}
 	switch {
+	case h.GetPersistent() && h.GetTtl() == nil:
+		return fault.Field(field+".persistent", "requires cookie and ttl, because the proxy sets the cookie")
 	case h.GetTtl() == nil:
 		return nil
 	case h.GetCookie() == "":

@@ -63,6 +63,7 @@ var onBothEngines = []func(*testing.T){
 	// Ingresses
 	TestEnvoy_IngressTLS,
 	TestEnvoy_IngressTLSThroughSidecars,
+	TestEnvoy_IngressConnections, TestEnvoy_IngressPersistentAffinity, TestEnvoy_IngressConflictingCertificate, TestEnvoy_IngressSelfSigned,
 	TestEnvoy_IngressPassthroughWithoutCertificates,
 	TestEnvoy_IngressAuthentication,
 	TestEnvoy_IngressCanariesAndSnippets,

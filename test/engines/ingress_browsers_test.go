@@ -71,7 +71,7 @@ func TestEnvoy_IngressSessionCookies(t *testing.T) {
 	session, _, _ = strings.Cut(session, ";")
 	again := exchange{request: "all/", headers: list("cookie: " + session), shown: list("set-cookie")}
 	yields(t, func() string { return g.send(again) }, first+" []")
-	g.expectEvents(t, map[string]string{"all": "", "none": "", "expires": "some sessions move"})
+	g.expectEvents(t, map[string]string{"all": "", "none": "", "expires": byEngine(t, "some sessions move", "")})
 }
 
 // Nextcloud's chart has such a snippet. It is served once its internal rewrites are redirects.

@@ -183,6 +183,8 @@ type exchange struct {
 	// serverName replaces the host in the handshake.
 	serverName string
 	client     *tls.Certificate
+	// unverified accepts any certificate of the proxy.
+	unverified bool
 }
 
 func (g *ingressRig) send(x exchange) string {
@@ -195,6 +197,7 @@ func (g *ingressRig) send(x exchange) string {
 	v, address := visitor{from: x.from}, g.plain
 	if secure {
 		v.tls, address = &tls.Config{ServerName: cmp.Or(x.serverName, host) + ".test", RootCAs: g.ca.Pool()}, g.secure
+		v.tls.InsecureSkipVerify = x.unverified
 		v.tls.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return cmp.Or(x.client, &tls.Certificate{}), nil
 		}

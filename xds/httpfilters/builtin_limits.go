@@ -76,7 +76,7 @@ func builtinConnectionLimit(p ir.Policies, limit *pb.Limit) *pb.BuiltinConnectio
 	c := limit.GetConnections()
 	out := &pb.BuiltinConnectionLimit{
 		Rule: ruleOf(p.Limit, limit, c.GetMax(), c.GetKey()).String(), ByClient: slices.Contains(c.GetKey(), registry.KeyClient),
-		Queue: c.GetQueue(), QueueTimeout: c.GetQueueTimeout(),
+		Queue: c.GetQueue(), QueueTimeout: c.GetQueueTimeout(), Status: connectionStatus(p),
 	}
 	if slices.Contains(c.GetKey(), registry.KeyConsumer) {
 		level, _ := verifyingLevels(p, countedBy(p, limit))

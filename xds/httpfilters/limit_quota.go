@@ -119,6 +119,9 @@ func connectionLimits(of ir.Policies) []proto.Message {
 	if len(servers.GetInitialMetadata()) == 0 {
 		return nil
 	}
+	if status := connectionStatus(of); status != 0 {
+		servers.InitialMetadata = append(servers.InitialMetadata, &corev3.HeaderValue{Key: rule.StatusMetadata, Value: strconv.Itoa(int(status))})
+	}
 	return []proto.Message{&extprocv3.ExternalProcessor{
 		GrpcService: servers, MessageTimeout: countingTime(all), RouteCacheAction: extprocv3.ExternalProcessor_RETAIN,
 		FailureModeAllow: true, // or a server that ends would end the connections that it counts

@@ -36,6 +36,8 @@ type Cluster struct {
 	HostSNI bool
 	// Connection is the `connection.tls` of a backend if TLS comes from that, and nil if it comes from the service.
 	Connection *pb.ConnectionTLS
+	// ConnectTimeout is the `connection.timeout` of a backend, or 0.
+	ConnectTimeout time.Duration
 	// Peer is how the endpoints that are in the mesh are verified; nil for clients without a workload identity.
 	Peer *Peer
 	// Resolved are the serving endpoints if any of them is a host name, and nil otherwise. EDS cannot carry host names, so

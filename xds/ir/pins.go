@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,6 +26,7 @@ type pin struct {
 	hashed       bool // it asks for the hashed copy, and may name no region
 	protocol     pb.Protocol
 	tls          string // an encoded ConnectionTLS
+	timeout      time.Duration
 }
 
 // variantMark precedes the digest of the connection in the name of a variant. It follows `@` and the region, if any.
@@ -41,7 +43,7 @@ func cutVariant(name string) string {
 
 // with returns the pin for the same endpoints and a connection.
 func (p pin) with(c *pb.BackendConnection) pin {
-	p.protocol, p.tls = policy.ConnectionProtocol(c), ""
+	p.protocol, p.tls, p.timeout = policy.ConnectionProtocol(c), "", c.GetTimeout().AsDuration()
 	if c.GetTls() != nil {
 		encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(c.GetTls()) // it was decoded, so it encodes
 		p.tls = "\x00" + string(encoded)                                            // never empty
@@ -49,7 +51,9 @@ func (p pin) with(c *pb.BackendConnection) pin {
 	return p
 }
 
-func (p pin) connects() bool { return p.protocol != pb.Protocol_PROTOCOL_UNSPECIFIED || p.tls != "" }
+func (p pin) connects() bool {
+	return p.protocol != pb.Protocol_PROTOCOL_UNSPECIFIED || p.tls != "" || p.timeout != 0
+}
 
 // plain returns the name of the plain cluster.
 func (p pin) plain() string { return naming.Name(p.service.Name, p.service.Namespace, p.port) }
@@ -67,7 +71,7 @@ func (p pin) connectionTLS() *pb.ConnectionTLS {
 // effective drops a connection that changes nothing. One with TLS is kept even if the service has its own, so that
 // no request is sent in plaintext when the service loses that.
 func (m *Mesh) effective(p pin) pin {
-	if p.tls == "" && p.connects() && m.clusters[p.plain()].Protocol == p.protocol {
+	if p.tls == "" && p.timeout == 0 && p.connects() && m.clusters[p.plain()].Protocol == p.protocol {
 		return p.with(nil)
 	}
 	return p
@@ -128,7 +132,11 @@ func (p pin) name() string {
 		name += "@" + p.region
 	}
 	if p.connects() {
-		sum := sha256.Sum256([]byte(p.protocol.String() + p.tls))
+		settings := p.protocol.String()
+		if p.timeout != 0 {
+			settings += " " + p.timeout.String()
+		}
+		sum := sha256.Sum256([]byte(settings + p.tls))
 		name += variantMark + hex.EncodeToString(sum[:12])
 	}
 	if p.hashed {
@@ -208,7 +216,10 @@ func (s *step) pins(k registry.ServiceKey, policies Policies) []string {
 		if p, ok := plan.For(s.view, m.reach, m.client, q); ok {
 			names = append(names, name)
 			protocol := cmp.Or(all[name].protocol, p.Protocol)
-			s.cluster(Cluster{Name: name, Service: k, Port: q.Port, Region: q.Region, Protocol: protocol, Policies: policies, Connection: tls}, p)
+			s.cluster(Cluster{
+				Name: name, Service: k, Port: q.Port, Region: q.Region, Protocol: protocol, Policies: policies,
+				Connection: tls, ConnectTimeout: all[name].timeout,
+			}, p)
 		}
 	}
 	return names

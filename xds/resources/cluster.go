@@ -63,7 +63,7 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster, certificate *Resource) (*R
 	if base, copied := ir.CutCopy(c.Name); copied { // metrics and logs name the service
 		m.AltStatName = cmp.Or(statName(envoyconf.EnvoyName(base)), base)
 	}
-	m.ConnectTimeout = durationpb.New(connectTimeout)
+	m.ConnectTimeout = durationpb.New(cmp.Or(c.ConnectTimeout, connectTimeout))
 	m.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{
 		// The plan determines who gets requests. Panic mode would send them to endpoints that it excluded.
 		HealthyPanicThreshold: &typev3.Percent{Value: 0},

@@ -135,6 +135,9 @@ func addBuiltinEdits(entry *routev3.Route, r ir.Route) error {
 	}
 	if action, to := entry.GetRoute(), rule.GetRewrite(); action != nil {
 		edits.HostTemplate = to.GetHostTemplate()
+		if hashes := r.Hashes(); slices.ContainsFunc(hashes, (*pb.Hash).GetPersistent) {
+			edits.PersistentCookie = hashes[slices.IndexFunc(hashes, (*pb.Hash).GetPersistent)].GetCookie()
+		}
 		if edits.Query = querySubstitution(to, to.GetDropQuery()); edits.GetQuery() != nil {
 			action.RegexRewrite = nil
 		} else if to.GetDropQuery() {
@@ -198,6 +201,7 @@ func (w gatewayListener) builtin() (*Resource, error) {
 	for n, s := range w.secrets {
 		l.Certificates[n] = s.Name
 	}
+	l.ReservedCertificates = w.reservedSecrets()
 	for _, f := range w.listener.GetForward() {
 		l.Forwards = append(l.Forwards, w.builtinForward(f))
 	}

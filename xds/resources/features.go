@@ -152,15 +152,15 @@ var builtinFields = map[protoreflect.Name]string{
 		"keep_slashes max_connections separate_hosts keep_header_case expected_responses acme client_cas",
 	"ListenerACME":       "email accept_terms directory ca",
 	"ServedHosts":        "tenant namespace hosts scripts access_log",
-	"ServedCertificate":  "certificate key",
+	"ServedCertificate":  "certificate key hosts",
 	"ClientCertificates": "ca optional accept_invalid",
 	"Forward":            "hosts service port backends passthrough",
-	"BackendConnection":  "protocol tls",
+	"BackendConnection":  "protocol tls timeout",
 	"ConnectionTLS":      "ca sni names insecure_skip_verify certificate through_sidecars",
 
 	"Resilience": "balance retry timeouts breaker outliers bounds proxy_check",
 	"Balance":    "policy hash slow_start zone_aware",
-	"Hash":       "header cookie ttl source",
+	"Hash":       "header cookie ttl source persistent",
 	"Retry":      "attempts on all_methods budget backoff hedge",
 	"Breaker":    "failures ratio min_requests recovery probe half_open",
 	"Outliers":   "failures ratio min_requests recovery max_ejected ignore_responses",
@@ -184,7 +184,7 @@ var builtinFields = map[protoreflect.Name]string{
 
 	"Limit":           "rates scope cost on_error timeout connections bandwidth tenants status",
 	"Rate":            "requests per burst key plans delay",
-	"ConnectionLimit": "max key queue queue_timeout",
+	"ConnectionLimit": "max key queue queue_timeout status",
 	"Bandwidth":       "upload download key",
 
 	"Waf":          "mode paranoia threshold rules exceptions rule_sets service timeout on_error max_body methods",
@@ -288,6 +288,7 @@ func EnvoyWarning(record proto.Message) string {
 		lacks(slices.ContainsFunc(p.GetRates(), func(r *pb.Rate) bool { return r.GetDelay().AsDuration() > 0 }), "rates.delay", rejects)
 		lacks(p.GetConnections().GetQueue() > 0, "connections.queue", rejects)
 	case *pb.Resilience:
+		lacks(p.GetBalance().GetHash().GetPersistent(), "balance.hash.persistent", "hashes the cookie")
 		lacks(p.GetBounds().GetPerInstance() > 0, "bounds.per_instance", "does not enforce it")
 		lacks(p.GetBounds().GetQueueTimeout().AsDuration() > 0, "bounds.queue_timeout", rejects)
 	case *pb.Transform:
@@ -300,6 +301,8 @@ func EnvoyWarning(record proto.Message) string {
 		lacks(slices.ContainsFunc(p.GetBackends(), passesSidecars), "connection.tls.through_sidecars", "calls no instance with a sidecar")
 		lacks(slices.Contains(p.GetUpgrades(), policy.AnyUpgrade), "upgrades: ['*']", "takes it for "+strings.Join(commonUpgrades, ", "))
 	case *pb.Gateway:
+		reserves := func(l *pb.GatewayListener) bool { return slices.ContainsFunc(l.GetCertificates(), isReserved) }
+		lacks(slices.ContainsFunc(p.GetListeners(), reserves), "certificates.hosts", "does not serve that certificate")
 		lacks(slices.ContainsFunc(p.GetListeners(), func(l *pb.GatewayListener) bool { return l.GetMaxConnections() > 0 }), "listeners.max_connections", "does not enforce it")
 		lacks(slices.ContainsFunc(p.GetListeners(), expectsResponses), "listeners.expected_responses", "keeps each session until `idle_timeout`")
 	}

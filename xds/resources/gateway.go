@@ -42,6 +42,7 @@ func GatewayListeners(g *pb.Gateway, certificate func(name string) *Resource, ob
 			take(w.name, nil, err)
 			continue
 		}
+		w.secrets = w.withoutReserved()
 		if l.GetAcme() != nil && len(w.secrets) == 0 { // Envoy requires a reference, and fails handshakes while it has no secret
 			w.secrets = []*Resource{{Name: AutomaticName(g.GetNamespace(), "")}}
 		}

@@ -49,6 +49,29 @@ func (w gatewayListener) tlsContext(alpn ...string) *tlsv3.DownstreamTlsContext 
 	return context
 }
 
+// reservedSecrets returns the name of the secret for each server name in the `hosts` of a certificate.
+func (w gatewayListener) reservedSecrets() map[string]string {
+	all := map[string]string{}
+	for i, c := range w.listener.GetCertificates() {
+		for _, host := range c.GetHosts() {
+			all[host] = w.secrets[i].Name
+		}
+	}
+	return all
+}
+
+func isReserved(c *pb.ServedCertificate) bool { return len(c.GetHosts()) > 0 }
+
+// withoutReserved returns the secrets for Envoy, whose filter chains share all slots, and so would serve one for other names too.
+func (w gatewayListener) withoutReserved() (all []*Resource) {
+	for i, c := range w.listener.GetCertificates() {
+		if !isReserved(c) {
+			all = append(all, w.secrets[i])
+		}
+	}
+	return all
+}
+
 // quic returns the listener for HTTP/3, which is on the UDP port of the same number.
 func (w gatewayListener) quic() (*Resource, error) {
 	name := w.name + http3Suffix

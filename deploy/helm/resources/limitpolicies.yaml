@@ -89,7 +89,7 @@ spec:
                       type: array
                     max:
                       description: 'The maximum number that can be open. Further requests
-                        are rejected with status 429. Limit: 1 to 1,000,000.'
+                        are rejected. Limit: 1 to 1,000,000.'
                       type: integer
                     queue:
                       description: 'The number of requests above `max` that wait at
@@ -104,6 +104,13 @@ spec:
                         1h.'
                       nullable: true
                       type: string
+                    status:
+                      description: 'The status of the response to a rejected request.
+                        The most specific policy that sets it decides for all connection
+                        limits. Requires feature level 8. Default: `429`. Limit: 429
+                        or 503.'
+                      nullable: true
+                      type: integer
                   required:
                     - max
                   type: object

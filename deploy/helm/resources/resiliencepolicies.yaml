@@ -69,6 +69,13 @@ spec:
                             the host. Limit: at most 128 characters.'
                           nullable: true
                           type: string
+                        persistent:
+                          description: 'Makes the cookie name an instance, so that
+                            a session stays there when instances are added. Requires
+                            `ttl` and feature level 8. Envoy hashes the cookie instead.
+                            Default: `false`.'
+                          nullable: true
+                          type: boolean
                         source:
                           description: 'Hashes the client''s IP address. Default:
                             `false`.'

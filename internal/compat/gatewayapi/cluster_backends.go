@@ -38,7 +38,8 @@ func (c *cluster) resolve(r *rule, to Reference, number uint32) (*pb.Backend, *p
 	if service == nil {
 		return nil, problemf("BackendNotFound", "%s does not exist", to)
 	}
-	if service.spec.get("type").value() == "ExternalName" {
+	external := service.spec.get("type").value() == "ExternalName"
+	if external && r.route.Kind != "Ingress" {
 		return nil, problemf("UnsupportedValue", "%s has the type ExternalName; register the name as an instance, and refer to its service with the group %s", to, registryGroup)
 	}
 	transport := "TCP"
@@ -46,6 +47,12 @@ func (c *cluster) resolve(r *rule, to Reference, number uint32) (*pb.Backend, *p
 		transport = "UDP"
 	}
 	declared := servicePort(service, number, transport)
+	if external {
+		var p *problem
+		if declared, p = externalPort(service, declared, number); p != nil {
+			return nil, p
+		}
+	}
 	if declared == nil {
 		return nil, problemf("BackendNotFound", "%s has no %s port %d", to, transport, number)
 	}
@@ -136,11 +143,13 @@ func (c *cluster) connect(r *rule, b *pb.Backend, service Reference, declared *f
 	if !ok {
 		return nil, nil
 	}
-	if settings != nil && r.tls.GetThroughSidecars() {
+	// A sidecar reads the requests on a port that is declared as HTTP, so only its mutual TLS can protect them.
+	tunneled := !c.Upgrading && !expectsPlainHTTP(c.find(service), declared.get("port").number(0))
+	if settings != nil && (tunneled || r.tls.GetThroughSidecars()) {
 		settings = proto.CloneOf(settings)
 		settings.ThroughSidecars = true
 	}
-	connection := &pb.BackendConnection{Tls: cmp.Or(settings, r.tls)}
+	connection := &pb.BackendConnection{Tls: cmp.Or(settings, r.tls), Timeout: r.connectTimeout}
 	prefix, _, _ := strings.Cut(name, "-")
 	appProtocol := strings.TrimPrefix(strings.ToLower(declared.get("appProtocol").value()), "kubernetes.io/")
 	switch word := cmp.Or(appProtocol, prefix); {
@@ -178,6 +187,7 @@ func (c *cluster) use(s *served, r *rule) {
 			if c.convertTLSPolicy(p); first {
 				c.warnAbout(p.object, p.spec.get("options"), "spec.options", conversion.Manual)
 			}
+			c.checkPolicySidecars(s, p, service)
 			ancestor := map[string]any{"group": s.Group, "kind": s.Kind, "name": s.Name}
 			if s.Namespace != "" {
 				ancestor["namespace"] = s.Namespace

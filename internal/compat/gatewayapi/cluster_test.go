@@ -222,8 +222,13 @@ var clusterCases = []struct {
 	{name: "TLS without a policy", input: plain + routeOf("HTTPRoute", "a", "{backendRefs: [{name: web, port: 443}]}"), want: []string{`status:500`, `UnsupportedProtocol`}},
 	{name: "backend TLS", input: plain + routeOf("HTTPRoute", "a", toWeb) + manifest("BackendTLSPolicy", "new", fmt.Sprintf(withTLS, "ca")) +
 		manifest("BackendTLSPolicy", "old"+older, fmt.Sprintf(withTLS, "ca")), want: []string{
-		`sni:"web.test"`, `BackendTLSPolicy old Accepted=true`, `BackendTLSPolicy new Accepted=false Conflicted`,
+		`sni:"web.test" through_sidecars:true`, `BackendTLSPolicy old Accepted=true`, `BackendTLSPolicy new Accepted=false Conflicted`,
 	}},
+	{name: "backend TLS on an HTTP port", input: plain +
+		manifest("Namespace", "default, namespace: '', labels: {supercluster.io/inject: enabled}", "") +
+		manifest("Service", "webs", "ports: [{name: http, port: 80}]") + strings.ReplaceAll(
+		routeOf("HTTPRoute", "a", toWeb)+manifest("BackendTLSPolicy", "p", fmt.Sprintf(withTLS, "ca")), "name: web", "name: webs",
+	), want: []string{`sni:"webs.test"`, `!through_sidecars`, `SidecarConflict Port 80`}},
 	{name: "backend TLS without CA", input: plain + routeOf("HTTPRoute", "a", toWeb) + manifest("BackendTLSPolicy", "p", fmt.Sprintf(withTLS, "gone")), want: []string{
 		`status:500`, `!service:"web"`, `Accepted=false NoValidCACertificate`,
 	}},

@@ -35,7 +35,7 @@ type ingress struct {
 	// secured has the hosts under `tls`, and certificates those of its Secrets that are served.
 	secured      []string
 	certificates []*ingressCertificate
-	// withheld has those that would replace the certificate of another namespace.
+	// withheld has those that would replace the certificate of another namespace, and so serve only the hosts reserved for them.
 	withheld []*ingressCertificate
 	result   outcome
 	report   *IngressReport
@@ -85,6 +85,9 @@ func (c *cluster) serveIngresses(g *ingressGateway, objects []*object) {
 		if in.settings.canary != nil {
 			c.addCanary(g, in)
 		}
+	}
+	if len(g.listed) == 0 {
+		c.addSelfSigned(g)
 	}
 	if len(g.secure.port.GetCertificates()) > 0 {
 		g.message.Listeners = append(g.message.Listeners, g.secure.port)
@@ -145,7 +148,7 @@ func (c *cluster) newIngressGateway(class *object) *ingressGateway {
 	}
 	g := &ingressGateway{served: c.newServed(class, c.Namespace, class.Name+"-ingress", class.Name, k)}
 	g.secured, g.wildcards, g.hosts = map[string]bool{}, map[[2]string]bool{}, map[string]*ingressHost{}
-	g.claims = map[string]*ingressCertificate{}
+	g.claims, g.reserved = map[string]*ingressCertificate{}, map[string]*ingressCertificate{}
 	listen := func(protocol string, number uint32) *listener {
 		l := &listener{hostname: "*", protocol: protocol, Port: Port{Number: number}, parent: &g.parent}
 		l.port, g.ports[l.Port] = &pb.GatewayListener{Name: c.portName(l), Port: number, Protocol: protocols[protocol].served}, []*listener{l}

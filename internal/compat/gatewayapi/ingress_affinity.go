@@ -29,7 +29,10 @@ func (a *annotations) readAffinity() {
 		return
 	}
 	if a.values["affinity-mode"] == "persistent" {
-		a.differs("affinity-mode", "the cookie is hashed, so some sessions move when a pod is added")
+		if !a.builtin {
+			a.differs("affinity-mode", "Envoy hashes the cookie, so some sessions move when a pod is added. Use the engine builtin")
+		}
+		hash.Persistent = a.builtin && a.available("affinity-mode")
 	}
 	if attributes != "; Path=/" {
 		if lifetime > 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -60,6 +61,7 @@ type annotations struct {
 	forwardedPrefix        *pb.MessageChange
 	redirect               *pb.Redirect
 	timeouts               *pb.Timeouts
+	connectTimeout         *durationpb.Duration
 	transform              *pb.Transform
 	resilience             *pb.Resilience
 	access                 *pb.Access

@@ -117,7 +117,7 @@ func (l location) both(first, second *pb.RouteMatch) (_ *pb.RouteMatch, ok bool)
 // branchRule returns what a branch does with its requests.
 func (c *cluster) branchRule(g *ingressGateway, h *ingressHost, l location, b branch) *rule {
 	a, r := l.in.settings, c.newRule(l.in.route, nil)
-	r.grpc, r.tls, r.action.Answer = a.grpc, a.tls, &pb.Answer{Status: 503}
+	r.grpc, r.tls, r.connectTimeout, r.action.Answer = a.grpc, a.tls, a.connectTimeout, &pb.Answer{Status: 503}
 	if l.backend != nil && a.redirect == nil {
 		if backends := c.backendsFor(r, l, b.canary); len(backends) > 0 {
 			r.action.Answer = nil

@@ -1,6 +1,7 @@
 package gatewayapi
 
 import (
+	"cmp"
 	"crypto/x509"
 	"slices"
 	"strings"
@@ -19,8 +20,8 @@ type ingressTLS struct {
 	fallback *ingressCertificate
 	// claims has the certificate that each host has from its oldest Ingress with one.
 	claims map[string]*ingressCertificate
-	// namesSecret is set if the class or an Ingress names a certificate, even a missing one.
-	namesSecret bool
+	// reserved has the hosts whose certificate is not listed, because it conflicts for another host.
+	reserved map[string]*ingressCertificate
 }
 
 type ingressCertificate struct {
@@ -77,12 +78,11 @@ func (c *cluster) addIngressCertificates(g *ingressGateway, in *ingress) {
 	}
 	for _, f := range in.spec.get("tls").items() {
 		if name := f.get("secretName").value(); name != "" { // otherwise, another Ingress has the certificate
-			g.namesSecret = true
 			c.addIngressCertificate(g, in, Reference{Kind: "Secret", Namespace: in.Namespace, Name: name})
 		}
 	}
 	for _, host := range ruleHosts(in.object) {
-		if own := bestFor(host, in.certificates); own != nil && g.claims[host] == nil {
+		if own := bestFor(host, in.certificates); own != nil && g.claims[host] == nil && g.reserved[host] == nil {
 			g.claims[host] = own
 		}
 		if len(in.spec.get("tls").items()) > 0 && g.hasCertificateFor(host, in) {
@@ -97,27 +97,49 @@ func (c *cluster) addIngressCertificate(g *ingressGateway, in *ingress, secret R
 		in.note(IngressDiffers, "InvalidCertificateRef", "%v", err)
 		return
 	}
-	at := slices.IndexFunc(g.listed, func(k *ingressCertificate) bool { return k.secret == secret })
-	if at < 0 {
-		k := certificateOf(secret, chosen)
-		if len(g.listed) == maxPerPort {
-			in.note(IngressDiffers, "TooManyCertificates", "%s is not served, because an IngressClass can have only %d certificates",
-				secret, maxPerPort)
-			return
-		}
-		if host := g.displacedBy(k); host != "" {
-			in.note(IngressDiffers, "CertificateConflict", "%s is not served, because it would replace the certificate that an older Ingress "+
-				"of another namespace has for %s. Use a certificate that is not valid for that host", secret, host)
-			in.withheld = append(in.withheld, k)
-			return
-		}
-		at = len(g.listed)
-		c.serveCertificate(g, k, chosen)
-	}
 	if p := chosen.stale; p != nil {
 		in.note(IngressDiffers, p.reason, "%s", p.message)
 	}
-	in.certificates = append(in.certificates, g.listed[at])
+	if at := slices.IndexFunc(g.listed, func(k *ingressCertificate) bool { return k.secret == secret }); at >= 0 {
+		in.certificates = append(in.certificates, g.listed[at])
+		return
+	}
+	k, port, name := certificateOf(secret, chosen), g.secure.port, c.certificateName(g.served, secret)
+	at := slices.IndexFunc(port.GetCertificates(), func(s *pb.ServedCertificate) bool { return s.GetCertificate() == name })
+	switch {
+	case at >= 0:
+		c.reserveCertificate(g, in, k, port.GetCertificates()[at])
+	case len(port.GetCertificates()) == maxPerPort:
+		in.note(IngressDiffers, "TooManyCertificates", "%s is not served, because an IngressClass can have only %d certificates",
+			secret, maxPerPort)
+	case g.displaces(k):
+		entry := &pb.ServedCertificate{}
+		c.reserveCertificate(g, in, k, entry)
+		if len(entry.GetHosts()) > 0 {
+			entry.Certificate, port.Certificates = c.addCertificate(g.served, secret, chosen), append(port.Certificates, entry)
+		}
+	default:
+		c.serveCertificate(g, k, chosen)
+		in.certificates = append(in.certificates, k)
+	}
+}
+
+// reserveCertificate limits a certificate that conflicts to those hosts of an Ingress that have none from an older one.
+func (c *cluster) reserveCertificate(g *ingressGateway, in *ingress, k *ingressCertificate, entry *pb.ServedCertificate) {
+	in.withheld = append(in.withheld, k)
+	for _, host := range slices.Concat(ruleHosts(in.object), in.secured, strings.Fields(in.settings.hostWide[serverAlias])) {
+		switch older := cmp.Or(g.reserved[host], g.claims[host]); {
+		case k.rank(host) == 0 || older != nil && older.chain == k.chain:
+		case older != nil:
+			in.note(IngressDiffers, "CertificateConflict", "The host %s is not served with %s, because an older Ingress has a certificate for it",
+				host, k.secret)
+		case strings.Contains(host, "*") || valid.Host("", host) != nil || c.Upgrading || !in.settings.builtin || len(g.reserved) == maxPerPort:
+			in.note(IngressDiffers, "CertificateConflict", "The host %s is not served with %s, because that would replace the certificate of "+
+				"an older Ingress in another namespace. Use a certificate that is not valid for its hosts", host, k.secret)
+		default:
+			g.reserved[host], entry.Hosts = k, append(entry.Hosts, host)
+		}
+	}
 }
 
 func (c *cluster) serveCertificate(g *ingressGateway, k *ingressCertificate, chosen choice) {
@@ -125,15 +147,14 @@ func (c *cluster) serveCertificate(g *ingressGateway, k *ingressCertificate, cho
 	g.listed, port.Certificates = append(g.listed, k), append(port.Certificates, &pb.ServedCertificate{Certificate: name})
 }
 
-// displacedBy returns the first host of another namespace for which the proxies would prefer a further certificate, or nothing.
-func (g *ingressGateway) displacedBy(k *ingressCertificate) (first string) {
+// displaces reports whether the proxies would prefer a further certificate for a host of another namespace.
+func (g *ingressGateway) displaces(k *ingressCertificate) bool {
 	for host, own := range g.claims {
-		if own.secret.Namespace != k.secret.Namespace && k.rank(host) > own.rank(host) && (first == "" || host < first) &&
-			k.rank(host) > bestFor(host, g.listed).rank(host) {
-			first = host
+		if own.secret.Namespace != k.secret.Namespace && k.rank(host) > own.rank(host) && k.rank(host) > bestFor(host, g.listed).rank(host) {
+			return true
 		}
 	}
-	return first
+	return false
 }
 
 // hasCertificateFor reports whether the default certificate, or one of some Ingresses, is valid for a host.
@@ -171,11 +192,6 @@ func (g *ingressGateway) secures(h *ingressHost) bool {
 	return g.secured[h.name] || slices.ContainsFunc(h.ingresses, lists) || wider != nil && slices.ContainsFunc(wider.ingresses, lists)
 }
 
-// lacksHTTPS reports whether nothing is meant to serve HTTPS for a host. A trusted load balancer may terminate TLS.
-func (g *ingressGateway) lacksHTTPS(h *ingressHost) bool {
-	return !g.namesSecret && !g.trustsHeaders && !h.passesThrough()
-}
-
 // reportTLS notes the hosts of an Ingress that lack the certificate or the redirect that they have in ingress-nginx.
 func (g *ingressGateway) reportTLS(in *ingress) {
 	hasTLS, a := len(in.spec.get("tls").items()) > 0, in.settings
@@ -185,12 +201,6 @@ func (g *ingressGateway) reportTLS(in *ingress) {
 	for _, name := range ruleHosts(in.object) {
 		h, own := g.hosts[name], bestFor(name, in.certificates)
 		switch {
-		case g.lacksHTTPS(h) && hasTLS:
-			in.note(IngressDiffers, "NoCertificate", "HTTPS is not served, because the class has no certificate. "+
-				"Set secretName, or the parameter defaultCertificate of the class")
-		case g.lacksHTTPS(h):
-			in.note(IngressDiffers, "NoCertificate", "force-ssl-redirect leads to a closed port, because the class has no certificate. Set its "+
-				"parameter defaultCertificate, or trustedNetworks if a load balancer terminates TLS")
 		case a.redirects(true) && !a.redirects(g.secures(h)) && !strings.HasPrefix(name, "*"):
 			in.note(IngressDiffers, "NoCertificate", "Plain HTTP is not redirected for %s, because neither tls.hosts nor a certificate has it", name)
 		case own != nil && own == g.claims[name] && bestFor(name, g.listed).chain != own.chain:

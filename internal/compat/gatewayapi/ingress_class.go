@@ -104,7 +104,6 @@ func (c *cluster) applyParameters(g *ingressGateway, p *ingressParameters) {
 		return
 	}
 	secret := Reference{Kind: "Secret", Namespace: namespace, Name: name}
-	g.namesSecret = true
 	chosen, err := c.chooseCertificate(g.served, secret, anyChain)
 	if err != nil {
 		c.warn(g.Reference, "InvalidCertificateRef", "defaultCertificate: %v", err)

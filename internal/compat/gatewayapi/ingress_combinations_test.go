@@ -75,9 +75,18 @@ func TestIngress_Combinations(t *testing.T) {
 		{"both prefixes", oldPrefix(annotated("a", root, "use-regex=true", "use-regex=true")), "u", nil, ""},
 		{
 			"certificate for another's host", annotated("a", wild) + annotated("b, namespace: b", withTLSFor("b.x.test", "stage", "b.x.test")),
-			"ud",
+			"uu",
 			answers{"b.x.test/": "308 https://b.x.test/"},
-			`!certificate:"stage|certificate:"wild|CertificateConflict`,
+			`" hosts:"b.x.test"} normalize|certificate:"wild|!CertificateConflict`,
+		},
+		{
+			"certificate for a shared host", annotated("a", wild) + annotated("b, namespace: b", withTLSFor("a.x.test", "stage", "a.x.test")),
+			"ud", nil, `!certificate:"stage|certificate:"wild|CertificateConflict`,
+		},
+		{"ExternalName", annotated("a", strings.Replace(root, "web", "outside", 1)), "u", nil, `service:"outside"`},
+		{
+			"ExternalName on loopback", manifest("Service", "local", "type: ExternalName, externalName: 127.0.0.1") +
+				annotated("a", strings.Replace(root, "web", "local", 1)), "d", answers{"/": "503"}, "",
 		},
 		{
 			"certificate beside a wildcard", annotated("a", wild) + annotated("b, namespace: b", withTLSFor("b.x.test", "own", "b.x.test")),
@@ -105,8 +114,8 @@ func TestIngress_Combinations(t *testing.T) {
 			answers{"a.y.test/": "308 https://a.y.test/"},
 			"",
 		},
-		{"no certificate", annotated("a", withTLSFor("a.test", "", "a.test")), "d", answers{"/": "308 https://a.test/"}, "NoCertificate"},
-		{"forced without one", annotated("a", root, "force-ssl-redirect=true"), "d", answers{"/": "308 https://a.test/"}, "closed port"},
+		{"no certificate", annotated("a", withTLSFor("a.test", "", "a.test")), "u", answers{"/": "308 https://a.test/"}, "self-signed"},
+		{"forced without one", annotated("a", root, "force-ssl-redirect=true"), "u", answers{"/": "308 https://a.test/"}, "port:443"},
 		{
 			"missing certificate", annotated("a", withTLSFor("a.test", "", "a.test")) + annotated("b", withTLSFor("a.test", "gone", "a.test")),
 			"ud",

@@ -229,6 +229,8 @@ func (c *cluster) addHost(g *ingressGateway, h *ingressHost) {
 		c.addLocation(g, h, c.defaultLocation(defaultPath(oldest)))
 	case !g.hasWiderRules(h.name):
 	case g.catchAll != nil && !g.hosts["*"].closed[g.catchAll]:
+		g.catchAll.note(IngressDiffers, "DefaultBackend", "The default backend also receives the requests that the rules of a host have no "+
+			"path for. ingress-nginx responds to those with 404")
 		c.addLocation(g, h, c.defaultLocation(defaultPath(g.catchAll)))
 	default:
 		c.addHostRoute(g, h, oldest, rankRest, &pb.Route{Answer: &pb.Answer{Status: 404}})

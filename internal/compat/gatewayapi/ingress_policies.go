@@ -62,10 +62,13 @@ func (a *annotations) readLimits() {
 		a.limits = append(a.limits, rates)
 	}
 	open := &pb.ConnectionLimit{Max: a.number("limit-connections", 0), Key: byClient}
+	if !a.cluster.Upgrading {
+		open.Status = rates.GetStatus()
+	}
 	connections := &pb.Limit{Scope: pb.LimitScope_LIMIT_SCOPE_GLOBAL, Connections: open}
 	if open.GetMax() > 0 && a.accepts("limit-connections", connections) {
 		a.limits = append(a.limits, connections)
-		a.differs("limit-connections", "all proxies count together, and a request above the limit receives status 429")
+		a.differs("limit-connections", "all proxies count together")
 	}
 	paths := 0
 	for _, f := range a.in.spec.get("rules").items() {
@@ -120,9 +123,11 @@ func (a *annotations) readBodies() {
 
 // readTimeouts makes the longer of the two timeouts that of a request on which no data flows.
 func (a *annotations) readTimeouts() {
-	const usual, toConnect = 60, 2
-	if a.number("proxy-connect-timeout", toConnect) != toConnect {
-		a.differs("proxy-connect-timeout", "each attempt to connect to a pod ends after 2 seconds")
+	const usual, toConnect, longest = 60, "proxy-connect-timeout", 3600 // the kernel gives up much earlier
+	if n := a.number(toConnect, 0); n == 0 {
+		a.taken[toConnect] = false
+	} else if a.available(toConnect) {
+		a.connectTimeout = seconds(min(n, longest))
 	}
 	read, send := a.number("proxy-read-timeout", 0), a.number("proxy-send-timeout", 0)
 	if read == 0 && send == 0 {

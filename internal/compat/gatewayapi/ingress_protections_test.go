@@ -155,6 +155,8 @@ func TestIngress_WhileUpgrading(t *testing.T) {
 		"auth-type=basic auth-secret=users": IngressClosed, "auth-url=https://sso.test": IngressClosed, "ssl-passthrough=true": IngressClosed,
 		"backend-protocol=HTTPS proxy-ssl-secret=site": IngressClosed, "auth-tls-secret=trust": IngressClosed,
 		"default-backend=web custom-http-errors=404": IngressDiffers, "proxy-buffering=on": IngressDiffers,
+		"proxy-connect-timeout=9": IngressDiffers, "affinity=cookie affinity-mode=persistent": IngressDiffers,
+		"limit-connections=1": IngressDiffers,
 	} {
 		in := clusterOf(t, protectionObjects+annotated("a", withCertificate+below("/"), strings.Fields(annotations)...))
 		for _, in.Upgrading = range []bool{false, true} {

@@ -10,8 +10,7 @@ import (
 // checkSidecars reports why the TLS that an annotation asks for would not reach pods with sidecars. tunneled is set if the
 // proxies start that TLS themselves.
 func (a *annotations) checkSidecars(name string, tunneled bool) {
-	namespace := a.cluster.find(Reference{Kind: "Namespace", Name: a.in.Namespace})
-	if namespace == nil || namespace.root.get("metadata", "labels", "supercluster.io/inject").value() != "enabled" {
+	if !a.cluster.injects(a.in.Namespace) {
 		return
 	}
 	if tunneled && !a.builtin {
@@ -32,6 +31,31 @@ func (a *annotations) checkSidecars(name string, tunneled bool) {
 		if service := a.cluster.find(to); service != nil && expectsPlainHTTP(service, number) {
 			a.differs(name, fmt.Sprintf("sidecars expect plain HTTP on port %d of %s, so TLS fails. Set its appProtocol to https", number, to))
 			return
+		}
+	}
+}
+
+func (c *cluster) injects(name string) bool {
+	namespace := c.find(Reference{Kind: "Namespace", Name: name})
+	return namespace != nil && namespace.root.get("metadata", "labels", "supercluster.io/inject").value() == "enabled"
+}
+
+// checkPolicySidecars reports why the TLS of a BackendTLSPolicy would not reach the pods of a Service that have sidecars.
+func (c *cluster) checkPolicySidecars(s *served, p *tlsPolicy, to Reference) {
+	if !to.is("", "Service") || !c.injects(to.Namespace) {
+		return
+	}
+	const reason = "SidecarConflict"
+	service := c.find(to)
+	for _, port := range service.spec.get("ports").items() {
+		switch number := port.get("port").number(0); {
+		case c.tlsPolicyFor(to, port.get("name").value()) != p:
+		case expectsPlainHTTP(service, number):
+			c.warn(p.Reference, reason, "Port %d of %s is declared as HTTP, so sidecars pass its requests on without TLS. "+
+				"Set its appProtocol to https", number, to)
+		case s.out.Parameters.Engine != "builtin":
+			c.warn(p.Reference, reason, "Envoy cannot send TLS through a sidecar, so pods with one receive no requests from %s on port %d. "+
+				"Use the engine builtin", s.Reference, number)
 		}
 	}
 }

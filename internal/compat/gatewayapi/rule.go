@@ -26,6 +26,8 @@ type rule struct {
 	redirect, newPath *field
 	// tls is for the backends without a BackendTLSPolicy.
 	tls *pb.ConnectionTLS
+	// connectTimeout is nil for the default.
+	connectTimeout *durationpb.Duration
 	// grpc is set if the backends serve gRPC.
 	grpc   bool
 	closed bool

@@ -49,6 +49,9 @@ func routable(s *corev1.Service) []*corev1.ServicePort {
 
 // Resolve returns where a gateway finds the endpoints of a port of s.
 func (t Targets) Resolve(s *corev1.Service, port ServicePort) Target {
+	if s.Spec.Type == corev1.ServiceTypeExternalName { // its addresses must never join a service of the mesh
+		return Target{separateName(port.Service), externalPortName(port.Port)}
+	}
 	if target, ok := t[port]; ok {
 		return target
 	}

@@ -51,6 +51,7 @@ func TestController(t *testing.T) {
 		"gateway-rejected": withGateways(testRejectedPolicy), "gateway-home-down": withGateways(testGatewayHomeDown), "ingress": withGateways(testIngress),
 		"gateway-unlisted": withGateways(testUnlistedPolicies), "gateway-unwritten": withGateways(testUnwrittenPolicy),
 		"gateway-consumers": withGateways(testConsumers), "gateway-renewal": withGateways(testBadRenewal),
+		"ingress-self-signed": withGateways(testSelfSigned), "external-names": testExternalNames,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

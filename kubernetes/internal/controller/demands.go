@@ -192,6 +192,7 @@ func (p *pass) planBackends(ctx context.Context) error {
 		}
 	}
 	if len(used) == 0 {
+		p.answers = nil
 		return nil
 	}
 	var list discoveryv1.EndpointSliceList
@@ -203,15 +204,18 @@ func (p *pass) planBackends(ctx context.Context) error {
 		name := list.Items[i].Labels[discoveryv1.LabelServiceName]
 		endpoints[name] = append(endpoints[name], &list.Items[i])
 	}
-	var backends []catalog.Backend
+	var backends, external []catalog.Backend
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		service := &corev1.Service{}
-		if err := p.cache.Get(ctx, kube.ObjectKey{Namespace: p.in.Name, Name: name}, service); err == nil {
+		if err := p.cache.Get(ctx, kube.ObjectKey{Namespace: p.in.Name, Name: name}, service); err == nil &&
+			service.Spec.Type == corev1.ServiceTypeExternalName {
+			external = append(external, catalog.Backend{Service: service, Used: used[name]})
+		} else if err == nil {
 			backends = append(backends, catalog.Backend{Service: service, Used: used[name], Slices: endpoints[name]})
 		} else if kube.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
-	p.plan.AddBackends(p.Tenant, p.owner(), backends)
+	p.plan.AddBackends(p.Tenant, p.owner(), append(backends, p.externalBackends(ctx, external)...))
 	return nil
 }

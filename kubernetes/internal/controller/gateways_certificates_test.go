@@ -90,5 +90,20 @@ func testBadRenewal(f *gatewayFixture) {
 	serves(second)
 	f.remove(objectAt("Secret/shop/site"))
 	f.expectDocuments("certificate", "shop", 0)
-	f.expectDocuments("certificate", "mesh", 0)
+	f.eventually("1 true", func() string {
+		all := f.documents("certificate", "mesh")
+		return fmt.Sprint(len(all), len(all) > 0 && strings.HasPrefix(all[0].GetCertificate().GetName(), "self-signed"))
+	})
+}
+
+func testSelfSigned(f *gatewayFixture) {
+	f.gateway("shop")
+	f.apply("IngressClass//public", "spec: {controller: "+gateways.Name+"}")
+	f.apply("Ingress/shop/a", "spec: {ingressClassName: public, tls: [{secretName: site}], defaultBackend: {service: {name: web, port: {number: 80}}}}")
+	f.start()
+	f.eventually("1", func() string { return fmt.Sprint(strings.Count(f.servedChains("mesh"), "BEGIN CERTIFICATE")) })
+	issued := testca.New().Issue(testca.Names("a.test"))
+	f.secret(issued, issued)
+	f.eventually(chainOf(issued), func() string { return f.servedChains("mesh") })
+	f.expectDocuments("certificate", "mesh", 1)
 }

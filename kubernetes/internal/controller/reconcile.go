@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -39,6 +40,8 @@ type reconciler struct {
 	// fetch reads a path of the API server.
 	fetch func(ctx context.Context, path string) ([]byte, error)
 	now   func() time.Time
+	// lookUp resolves a host name.
+	lookUp func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 	// overview is nil until the issuer is known to belong to this cluster.
 	overview atomic.Pointer[overview]
@@ -59,6 +62,8 @@ type state struct {
 	hasCA bool
 	// homeFailedAt is when the home region of a definition last failed to respond.
 	homeFailedAt time.Time
+	// answers has the names of the ExternalName Services that gateways use.
+	answers map[string]*answer
 }
 
 // pass is one reconciliation of a namespace.
@@ -129,6 +134,8 @@ func (p *pass) finish() time.Duration {
 		return 0
 	case waiting > len(p.have.grants), p.now().Sub(p.homeFailedAt) < homePause:
 		return retryInterval
+	case len(p.answers) > 0:
+		return nameRefresh
 	default:
 		return max(resyncInterval-p.now().Sub(p.have.readAt), time.Second)
 	}

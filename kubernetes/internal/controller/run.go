@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"time"
@@ -59,6 +60,7 @@ func run(ctx context.Context, s *settings) error {
 	defer region.close()
 	r := &reconciler{
 		settings: s, region: region, cache: manager.GetCache(), live: live, recorder: manager.GetEventRecorder("supercluster.io/controller"), now: time.Now,
+		lookUp: net.DefaultResolver.LookupNetIP,
 		fetch: func(ctx context.Context, path string) ([]byte, error) {
 			return raw.RESTClient().Get().AbsPath(path).DoRaw(ctx)
 		},

@@ -103,7 +103,7 @@ func (s *state) putListener(l *listener) error {
 			open = nil
 		} else if previous := old.open.GetCertificates(); len(previous) > 0 {
 			open = proto.CloneOf(open)
-			open.Certificates = previous
+			open.Certificates, open.ReservedCertificates = previous, old.open.GetReservedCertificates()
 		}
 	}
 	if open != nil {

@@ -8,6 +8,7 @@
 package forward
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"net/http"
@@ -45,6 +46,8 @@ type Destination struct {
 	Cluster *upstream.Cluster
 	Hash    uint64
 	Hashed  bool
+	// Session, if set, gets the first attempt, unless the client has logged in at another endpoint.
+	Session *upstream.Endpoint
 	// Mirrors each receive a copy.
 	Mirrors []Mirror
 }
@@ -89,7 +92,7 @@ type call struct {
 func Send(r *message.Request, to Destination, p *Policy) *message.Response {
 	c := &call{request: r, policy: p, cluster: to.Cluster}
 	c.choice = upstream.Choice{Hash: to.Hash, Hashed: to.Hashed, Reselect: p.Reselect, TriesPerPriority: p.TriesPerPriority}
-	r.Service, c.choice.Login = to.Cluster.StatName(), to.Cluster.Login(r.Conn)
+	r.Service, c.choice.Login = to.Cluster.StatName(), cmp.Or(to.Cluster.Login(r.Conn), to.Session)
 	switch r.Body.(type) {
 	case nil, message.Bytes, *message.Stored:
 	default:

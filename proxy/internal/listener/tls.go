@@ -7,7 +7,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,7 +34,9 @@ type serverTLS struct {
 	// names are the listed certificates, and automatic has the name of the one for each host.
 	names     []string
 	automatic map[string]string
-	ca        string
+	// reserved has the certificate for each server name that has its own. Those are not among names.
+	reserved map[string]string
+	ca       string
 	// byName has the settings for the server names in client_cas.
 	byName map[string]*serverTLS
 }
@@ -42,11 +46,12 @@ type connKey struct{}
 
 func newServerTLS(l *pb.BuiltinListener, store *certs.Store) (*serverTLS, error) {
 	g := l.GetSettings()
-	t := &serverTLS{store: store, automatic: map[string]string{}, ca: g.GetClients().GetCa()}
+	t := &serverTLS{store: store, automatic: map[string]string{}, reserved: l.GetReservedCertificates(), ca: g.GetClients().GetCa()}
+	reserved := slices.Collect(maps.Values(t.reserved))
 	for _, name := range l.GetCertificates() {
 		if host := resources.AutomaticHost(name); host != "" {
 			t.automatic[host] = name
-		} else {
+		} else if !slices.Contains(reserved, name) {
 			t.names = append(t.names, name)
 		}
 	}
@@ -121,6 +126,11 @@ func requireDestination(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 // certificate selects among those for the server name. It prefers one that is valid now, then an exact name to a wildcard,
 // then other keys to RSA, and then an automatic one. It falls back to the first listed certificate.
 func (t *serverTLS) certificate(hello *tls.ClientHelloInfo) (best *tls.Certificate, err error) {
+	if name, ok := t.reserved[strings.ToLower(hello.ServerName)]; ok {
+		if own := t.store.Certificate(name); own != nil {
+			return own, nil
+		}
+	}
 	unnamed, bestRank, names := *hello, -1, t.names
 	unnamed.ServerName = ""
 	if len(t.automatic) > 0 {

@@ -34,12 +34,14 @@ type forwarding struct {
 	// stickySplit makes the hash select the share too.
 	stickySplit bool
 	hashes      []*routev3.RouteAction_HashPolicy
-	rewrite     *rewrite
-	host        variables.Template
-	mirrors     []*routev3.RouteAction_RequestMirrorPolicy
-	idle        time.Duration
-	upgrades    []*routev3.RouteAction_UpgradeConfig
-	policy      forward.Policy
+	// persistent is the name of the cookie that names an endpoint, or empty.
+	persistent string
+	rewrite    *rewrite
+	host       variables.Template
+	mirrors    []*routev3.RouteAction_RequestMirrorPolicy
+	idle       time.Duration
+	upgrades   []*routev3.RouteAction_UpgradeConfig
+	policy     forward.Policy
 }
 
 // share is a cluster of a split. upTo is the sum of its weight and those before it.
@@ -54,6 +56,7 @@ func (c *compiler) forwarding(f *forwarding, m *routev3.RouteAction, edits *pb.B
 		clusters: c.clusters, cluster: unique.Make(m.GetCluster()), stickySplit: m.GetWeightedClusters().GetUseHashPolicy().GetValue(), hashes: m.GetHashPolicy(),
 		rewrite: c.rewrite(matched, m.GetPrefixRewrite(), m.GetRegexRewrite(), edits.GetQuery()), host: c.template(edits.GetHostTemplate()),
 		idle: message.DefaultIdleTimeout, policy: c.policy(m), mirrors: m.GetRequestMirrorPolicies(), upgrades: m.GetUpgradeConfigs(),
+		persistent: edits.GetPersistentCookie(),
 	}
 	var total uint64
 	for _, to := range m.GetWeightedClusters().GetClusters() {
@@ -102,8 +105,11 @@ func (f *forwarding) toSplit(q *message.Request) *message.Response {
 	hash, hashed, cookie := f.hash(q)
 	to := forward.Destination{Hash: hash, Hashed: hashed}
 	chosen := f.choose(to)
+	if f.persistent != "" {
+		chosen = cmp.Or(f.shareWith(func(c *upstream.Cluster) bool { return f.session(q, c) != nil }), chosen)
+	}
 	if q.Conn.LogsIn.Load() {
-		chosen = cmp.Or(f.withLogin(q.Conn), chosen)
+		chosen = cmp.Or(f.shareWith(func(c *upstream.Cluster) bool { return c.Login(q.Conn) != nil }), chosen)
 	}
 	if len(chosen.filters) == 0 {
 		return f.send(q, chosen.cluster, to, cookie)
@@ -139,6 +145,9 @@ func (f *forwarding) send(q *message.Request, cluster string, to forward.Destina
 		}
 		to.Mirrors = append(to.Mirrors, mirror)
 	}
+	if f.persistent != "" {
+		return f.sendPersistently(q, to, cookie)
+	}
 	res := forward.Send(q, to, &f.policy)
 	if cookie != "" {
 		res.Header.Add("set-cookie", cookie)
@@ -146,12 +155,12 @@ func (f *forwarding) send(q *message.Request, cluster string, to forward.Destina
 	return res
 }
 
-// withLogin returns the backend at which a client has logged in to a connection, or nil.
-func (f *forwarding) withLogin(client *message.Conn) *share {
+// shareWith returns the first backend whose cluster has the login or the session of a client, or nil.
+func (f *forwarding) shareWith(has func(*upstream.Cluster) bool) *share {
 	var from uint64
 	for n := range f.split {
 		s := &f.split[n]
-		if c := f.clusters.Get(s.cluster); s.upTo > from && c != nil && c.Login(client) != nil {
+		if c := f.clusters.Get(s.cluster); s.upTo > from && c != nil && has(c) {
 			return s
 		}
 		from = s.upTo

@@ -36,7 +36,7 @@ var implemented = known.Fields{
 	"envoy.config.core.v3.HeaderValueOption":     "header append_action",
 	"envoy.config.core.v3.HeaderValue":           "key value",
 
-	"supercluster.v1.BuiltinRoute": "host_template location_template query trace_percent",
+	"supercluster.v1.BuiltinRoute": "host_template location_template query trace_percent persistent_cookie",
 	"supercluster.v1.Transform":    "request response cors compress max_body_size forward_body buffer_responses",
 	"supercluster.v1.Rewrite":      "regex substitution drop_query append_query",
 }

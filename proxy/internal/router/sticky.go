@@ -4,12 +4,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
+	"supercluster/proxy/internal/forward"
 	"supercluster/proxy/internal/message"
+	"supercluster/proxy/internal/upstream"
 	"supercluster/proxy/internal/variables"
 )
 
@@ -57,11 +60,41 @@ func (f *forwarding) newCookie(q *message.Request, c *routev3.RouteAction_HashPo
 		id = xxhash.Sum64String(q.Client.String())
 	}
 	value = fmt.Sprintf("%016x", id)
-	header = c.GetName() + `="` + value + `"`
+	return value, cookieHeader(c, value)
+}
+
+func cookieHeader(c *routev3.RouteAction_HashPolicy_Cookie, value string) string {
+	header := c.GetName() + `="` + value + `"`
 	if seconds := c.GetTtl().GetSeconds(); seconds > 0 {
 		header += fmt.Sprint("; Max-Age=", seconds)
 	}
-	return value, header + "; Path=" + c.GetPath() + "; HttpOnly"
+	return header + "; Path=" + c.GetPath() + "; HttpOnly"
+}
+
+// session returns the endpoint that the persistent cookie of a request names, or nil.
+func (f *forwarding) session(q *message.Request, c *upstream.Cluster) *upstream.Endpoint {
+	id, err := strconv.ParseUint(unquote(q.Header.Cookie(f.persistent)), 16, 64)
+	if err != nil {
+		return nil
+	}
+	return c.WithSession(id)
+}
+
+// sendPersistently prefers the endpoint that the cookie names, and makes the cookie name the one that has responded.
+// created is the cookie that hash has returned.
+func (f *forwarding) sendPersistently(q *message.Request, to forward.Destination, created string) *message.Response {
+	to.Session = f.session(q, to.Cluster)
+	res := forward.Send(q, to, &f.policy)
+	if created != "" && !strings.HasPrefix(created, f.persistent+"=") {
+		res.Header.Add("set-cookie", created)
+	}
+	at := slices.IndexFunc(f.hashes, func(p *routev3.RouteAction_HashPolicy) bool {
+		return p.GetCookie().GetName() == f.persistent && p.GetCookie().GetTtl() != nil
+	})
+	if at >= 0 && q.Endpoint != "" && (to.Session == nil || to.Session.Address() != q.Endpoint) {
+		res.Header.Add("set-cookie", cookieHeader(f.hashes[at].GetCookie(), fmt.Sprintf("%016x", upstream.SessionID(q.Endpoint))))
+	}
+	return res
 }
 
 func unquote(value string) string {

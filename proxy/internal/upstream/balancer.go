@@ -34,6 +34,8 @@ type Choice struct {
 type balancer struct {
 	levels []level // by priority
 	hashes bool
+	// sessions finds the endpoints by SessionID. It is built on first use, and nil without consistent hashing.
+	sessions func() map[uint64]*Endpoint
 }
 
 // level is the endpoints of one priority.
@@ -114,6 +116,9 @@ func (c *Cluster) rebuild() *balancer {
 		l.panics = float64(100*healthy) < cfg.panicPercent*float64(counted)
 	}
 	b.distribute()
+	if b.hashes {
+		b.sessions = lazySessions(slices.Clone(c.endpoints))
+	}
 	for p, tier := range tiers {
 		l := &b.levels[p]
 		tier = reachable(cfg, tier, l.panics)

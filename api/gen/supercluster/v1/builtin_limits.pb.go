@@ -224,8 +224,10 @@ type BuiltinConnectionLimit struct {
 	// If set, each consumer of the access policy at this position has its own counter.
 	ConsumerLevel *uint32 `protobuf:"varint,3,opt,name=consumer_level,json=consumerLevel,proto3,oneof" json:"consumer_level,omitempty"`
 	// The number of requests that may wait for each counter.
-	Queue         uint32               `protobuf:"varint,4,opt,name=queue,proto3" json:"queue,omitempty"`
-	QueueTimeout  *durationpb.Duration `protobuf:"bytes,5,opt,name=queue_timeout,json=queueTimeout,proto3" json:"queue_timeout,omitempty"`
+	Queue        uint32               `protobuf:"varint,4,opt,name=queue,proto3" json:"queue,omitempty"`
+	QueueTimeout *durationpb.Duration `protobuf:"bytes,5,opt,name=queue_timeout,json=queueTimeout,proto3" json:"queue_timeout,omitempty"`
+	// The status for a rejected request, or 0 for 429.
+	Status        uint32 `protobuf:"varint,6,opt,name=status,proto3" json:"status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -293,6 +295,13 @@ func (x *BuiltinConnectionLimit) GetQueueTimeout() *durationpb.Duration {
 		return x.QueueTimeout
 	}
 	return nil
+}
+
+func (x *BuiltinConnectionLimit) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
 }
 
 // One value of the key of a rate.
@@ -493,13 +502,14 @@ const file_supercluster_v1_builtin_limits_proto_rawDesc = "" +
 	"\x04cost\x18\x03 \x01(\rR\x04cost\x12/\n" +
 	"\x05delay\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12\x1d\n" +
 	"\n" +
-	"plan_level\x18\x05 \x01(\rR\tplanLevel\"\xde\x01\n" +
+	"plan_level\x18\x05 \x01(\rR\tplanLevel\"\xf6\x01\n" +
 	"\x16BuiltinConnectionLimit\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x1b\n" +
 	"\tby_client\x18\x02 \x01(\bR\bbyClient\x12*\n" +
 	"\x0econsumer_level\x18\x03 \x01(\rH\x00R\rconsumerLevel\x88\x01\x01\x12\x14\n" +
 	"\x05queue\x18\x04 \x01(\rR\x05queue\x12>\n" +
-	"\rqueue_timeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\fqueueTimeoutB\x11\n" +
+	"\rqueue_timeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\fqueueTimeout\x12\x16\n" +
+	"\x06status\x18\x06 \x01(\rR\x06statusB\x11\n" +
 	"\x0f_consumer_level\"\xf4\x01\n" +
 	"\x0eBuiltinKeyPart\x12\x14\n" +
 	"\x05entry\x18\x01 \x01(\tR\x05entry\x12\x14\n" +

@@ -51,9 +51,11 @@ type BuiltinListener struct {
 	// How requests are traced. If it is not set, they are not.
 	Tracing *BuiltinTracing `protobuf:"bytes,9,opt,name=tracing,proto3" json:"tracing,omitempty"`
 	// The policies for the responses of `redirect_https`.
-	Policies      *BuiltinPolicies `protobuf:"bytes,10,opt,name=policies,proto3" json:"policies,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Policies *BuiltinPolicies `protobuf:"bytes,10,opt,name=policies,proto3" json:"policies,omitempty"`
+	// The entry of `certificates` that is reserved for each server name. Other names never receive it.
+	ReservedCertificates map[string]string `protobuf:"bytes,16,rep,name=reserved_certificates,json=reservedCertificates,proto3" json:"reserved_certificates,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *BuiltinListener) Reset() {
@@ -159,6 +161,13 @@ func (x *BuiltinListener) GetTracing() *BuiltinTracing {
 func (x *BuiltinListener) GetPolicies() *BuiltinPolicies {
 	if x != nil {
 		return x.Policies
+	}
+	return nil
+}
+
+func (x *BuiltinListener) GetReservedCertificates() map[string]string {
+	if x != nil {
+		return x.ReservedCertificates
 	}
 	return nil
 }
@@ -576,9 +585,11 @@ type BuiltinRoute struct {
 	// has a query, with `append_query`.
 	Query *Rewrite `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`
 	// Replaces the listener's share of traced requests.
-	TracePercent  *float64 `protobuf:"fixed64,4,opt,name=trace_percent,json=tracePercent,proto3,oneof" json:"trace_percent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TracePercent *float64 `protobuf:"fixed64,4,opt,name=trace_percent,json=tracePercent,proto3,oneof" json:"trace_percent,omitempty"`
+	// The cookie of a hash policy whose value names an endpoint.
+	PersistentCookie string `protobuf:"bytes,5,opt,name=persistent_cookie,json=persistentCookie,proto3" json:"persistent_cookie,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *BuiltinRoute) Reset() {
@@ -637,6 +648,13 @@ func (x *BuiltinRoute) GetTracePercent() float64 {
 		return *x.TracePercent
 	}
 	return 0
+}
+
+func (x *BuiltinRoute) GetPersistentCookie() string {
+	if x != nil {
+		return x.PersistentCookie
+	}
+	return ""
 }
 
 // The policies in effect for a route, or for one backend of a split. It is their filter configuration
@@ -744,7 +762,7 @@ var File_supercluster_v1_builtin_proxy_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"\n" +
-	"#supercluster/v1/builtin_proxy.proto\x12\x0fsupercluster.v1\x1a\x1egoogle/protobuf/duration.proto\x1a$supercluster/v1/builtin_access.proto\x1a%supercluster/v1/builtin_content.proto\x1a$supercluster/v1/builtin_limits.proto\x1a!supercluster/v1/builtin_waf.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xff\x04\n" +
+	"#supercluster/v1/builtin_proxy.proto\x12\x0fsupercluster.v1\x1a\x1egoogle/protobuf/duration.proto\x1a$supercluster/v1/builtin_access.proto\x1a%supercluster/v1/builtin_content.proto\x1a$supercluster/v1/builtin_limits.proto\x1a!supercluster/v1/builtin_waf.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xb9\x06\n" +
 	"\x0fBuiltinListener\x12<\n" +
 	"\bsettings\x18\x01 \x01(\v2 .supercluster.v1.GatewayListenerR\bsettings\x12\"\n" +
 	"\fcertificates\x18\x02 \x03(\tR\fcertificates\x129\n" +
@@ -760,8 +778,12 @@ const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"challenges\x129\n" +
 	"\atracing\x18\t \x01(\v2\x1f.supercluster.v1.BuiltinTracingR\atracing\x12<\n" +
 	"\bpolicies\x18\n" +
-	" \x01(\v2 .supercluster.v1.BuiltinPoliciesR\bpolicies\x1a=\n" +
+	" \x01(\v2 .supercluster.v1.BuiltinPoliciesR\bpolicies\x12o\n" +
+	"\x15reserved_certificates\x18\x10 \x03(\v2:.supercluster.v1.BuiltinListener.ReservedCertificatesEntryR\x14reservedCertificates\x1a=\n" +
 	"\x0fChallengesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aG\n" +
+	"\x19ReservedCertificatesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"t\n" +
 	"\x0eBuiltinTracing\x12\x18\n" +
@@ -797,12 +819,13 @@ const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"\vonly_tenant\x18\x04 \x01(\tR\n" +
 	"onlyTenant\x12%\n" +
 	"\x0eonly_namespace\x18\x05 \x01(\tR\ronlyNamespace\x12\x16\n" +
-	"\x06shared\x18\x06 \x01(\bR\x06shared\"\xcc\x01\n" +
+	"\x06shared\x18\x06 \x01(\bR\x06shared\"\xf9\x01\n" +
 	"\fBuiltinRoute\x12#\n" +
 	"\rhost_template\x18\x01 \x01(\tR\fhostTemplate\x12+\n" +
 	"\x11location_template\x18\x02 \x01(\tR\x10locationTemplate\x12.\n" +
 	"\x05query\x18\x03 \x01(\v2\x18.supercluster.v1.RewriteR\x05query\x12(\n" +
-	"\rtrace_percent\x18\x04 \x01(\x01H\x00R\ftracePercent\x88\x01\x01B\x10\n" +
+	"\rtrace_percent\x18\x04 \x01(\x01H\x00R\ftracePercent\x88\x01\x01\x12+\n" +
+	"\x11persistent_cookie\x18\x05 \x01(\tR\x10persistentCookieB\x10\n" +
 	"\x0e_trace_percent\"\xe7\x02\n" +
 	"\x0fBuiltinPolicies\x126\n" +
 	"\x06access\x18\x01 \x01(\v2\x1e.supercluster.v1.BuiltinAccessR\x06access\x126\n" +
@@ -826,7 +849,7 @@ func file_supercluster_v1_builtin_proxy_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_builtin_proxy_proto_rawDescData
 }
 
-var file_supercluster_v1_builtin_proxy_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_supercluster_v1_builtin_proxy_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_supercluster_v1_builtin_proxy_proto_goTypes = []any{
 	(*BuiltinListener)(nil),     // 0: supercluster.v1.BuiltinListener
 	(*BuiltinTracing)(nil),      // 1: supercluster.v1.BuiltinTracing
@@ -837,42 +860,44 @@ var file_supercluster_v1_builtin_proxy_proto_goTypes = []any{
 	(*BuiltinRoute)(nil),        // 6: supercluster.v1.BuiltinRoute
 	(*BuiltinPolicies)(nil),     // 7: supercluster.v1.BuiltinPolicies
 	nil,                         // 8: supercluster.v1.BuiltinListener.ChallengesEntry
-	(*GatewayListener)(nil),     // 9: supercluster.v1.GatewayListener
-	(*durationpb.Duration)(nil), // 10: google.protobuf.Duration
-	(*AccessLog)(nil),           // 11: supercluster.v1.AccessLog
-	(*Rewrite)(nil),             // 12: supercluster.v1.Rewrite
-	(*BuiltinAccess)(nil),       // 13: supercluster.v1.BuiltinAccess
-	(*BuiltinLimits)(nil),       // 14: supercluster.v1.BuiltinLimits
-	(*BuiltinWaf)(nil),          // 15: supercluster.v1.BuiltinWaf
-	(*BuiltinContent)(nil),      // 16: supercluster.v1.BuiltinContent
-	(*Transform)(nil),           // 17: supercluster.v1.Transform
-	(*Fault)(nil),               // 18: supercluster.v1.Fault
+	nil,                         // 9: supercluster.v1.BuiltinListener.ReservedCertificatesEntry
+	(*GatewayListener)(nil),     // 10: supercluster.v1.GatewayListener
+	(*durationpb.Duration)(nil), // 11: google.protobuf.Duration
+	(*AccessLog)(nil),           // 12: supercluster.v1.AccessLog
+	(*Rewrite)(nil),             // 13: supercluster.v1.Rewrite
+	(*BuiltinAccess)(nil),       // 14: supercluster.v1.BuiltinAccess
+	(*BuiltinLimits)(nil),       // 15: supercluster.v1.BuiltinLimits
+	(*BuiltinWaf)(nil),          // 16: supercluster.v1.BuiltinWaf
+	(*BuiltinContent)(nil),      // 17: supercluster.v1.BuiltinContent
+	(*Transform)(nil),           // 18: supercluster.v1.Transform
+	(*Fault)(nil),               // 19: supercluster.v1.Fault
 }
 var file_supercluster_v1_builtin_proxy_proto_depIdxs = []int32{
-	9,  // 0: supercluster.v1.BuiltinListener.settings:type_name -> supercluster.v1.GatewayListener
+	10, // 0: supercluster.v1.BuiltinListener.settings:type_name -> supercluster.v1.GatewayListener
 	2,  // 1: supercluster.v1.BuiltinListener.clients:type_name -> supercluster.v1.BuiltinClients
 	3,  // 2: supercluster.v1.BuiltinListener.forwards:type_name -> supercluster.v1.BuiltinForward
 	5,  // 3: supercluster.v1.BuiltinListener.logs:type_name -> supercluster.v1.BuiltinLog
 	8,  // 4: supercluster.v1.BuiltinListener.challenges:type_name -> supercluster.v1.BuiltinListener.ChallengesEntry
 	1,  // 5: supercluster.v1.BuiltinListener.tracing:type_name -> supercluster.v1.BuiltinTracing
 	7,  // 6: supercluster.v1.BuiltinListener.policies:type_name -> supercluster.v1.BuiltinPolicies
-	2,  // 7: supercluster.v1.BuiltinForward.clients:type_name -> supercluster.v1.BuiltinClients
-	10, // 8: supercluster.v1.BuiltinForward.backoff:type_name -> google.protobuf.Duration
-	10, // 9: supercluster.v1.BuiltinForward.idle_timeout:type_name -> google.protobuf.Duration
-	4,  // 10: supercluster.v1.BuiltinForward.shares:type_name -> supercluster.v1.BuiltinShare
-	11, // 11: supercluster.v1.BuiltinLog.log:type_name -> supercluster.v1.AccessLog
-	12, // 12: supercluster.v1.BuiltinRoute.query:type_name -> supercluster.v1.Rewrite
-	13, // 13: supercluster.v1.BuiltinPolicies.access:type_name -> supercluster.v1.BuiltinAccess
-	14, // 14: supercluster.v1.BuiltinPolicies.limits:type_name -> supercluster.v1.BuiltinLimits
-	15, // 15: supercluster.v1.BuiltinPolicies.waf:type_name -> supercluster.v1.BuiltinWaf
-	16, // 16: supercluster.v1.BuiltinPolicies.content:type_name -> supercluster.v1.BuiltinContent
-	17, // 17: supercluster.v1.BuiltinPolicies.transform:type_name -> supercluster.v1.Transform
-	18, // 18: supercluster.v1.BuiltinPolicies.fault:type_name -> supercluster.v1.Fault
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	9,  // 7: supercluster.v1.BuiltinListener.reserved_certificates:type_name -> supercluster.v1.BuiltinListener.ReservedCertificatesEntry
+	2,  // 8: supercluster.v1.BuiltinForward.clients:type_name -> supercluster.v1.BuiltinClients
+	11, // 9: supercluster.v1.BuiltinForward.backoff:type_name -> google.protobuf.Duration
+	11, // 10: supercluster.v1.BuiltinForward.idle_timeout:type_name -> google.protobuf.Duration
+	4,  // 11: supercluster.v1.BuiltinForward.shares:type_name -> supercluster.v1.BuiltinShare
+	12, // 12: supercluster.v1.BuiltinLog.log:type_name -> supercluster.v1.AccessLog
+	13, // 13: supercluster.v1.BuiltinRoute.query:type_name -> supercluster.v1.Rewrite
+	14, // 14: supercluster.v1.BuiltinPolicies.access:type_name -> supercluster.v1.BuiltinAccess
+	15, // 15: supercluster.v1.BuiltinPolicies.limits:type_name -> supercluster.v1.BuiltinLimits
+	16, // 16: supercluster.v1.BuiltinPolicies.waf:type_name -> supercluster.v1.BuiltinWaf
+	17, // 17: supercluster.v1.BuiltinPolicies.content:type_name -> supercluster.v1.BuiltinContent
+	18, // 18: supercluster.v1.BuiltinPolicies.transform:type_name -> supercluster.v1.Transform
+	19, // 19: supercluster.v1.BuiltinPolicies.fault:type_name -> supercluster.v1.Fault
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_builtin_proxy_proto_init() }
@@ -896,7 +921,7 @@ func file_supercluster_v1_builtin_proxy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_builtin_proxy_proto_rawDesc), len(file_supercluster_v1_builtin_proxy_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

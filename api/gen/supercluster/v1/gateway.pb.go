@@ -772,7 +772,13 @@ type ServedCertificate struct {
 	// The absolute path of the private key file. Must be set if `certificate` is a path, and is not
 	// valid otherwise.
 	// Limit: at most 1,024 characters.
-	Key           string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// Reserves the certificate for these exact server names (SNI), for which it is preferred to all others.
+	// Only valid for `https` without `http3` and `acme`, and not for the first certificate. Requires feature
+	// level 8 and the built-in proxy: Envoy does not serve the certificate.
+	// Default: the names for which it is valid.
+	// Limit: at most 256 names in a listener.
+	Hosts         []string `protobuf:"bytes,3,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -819,6 +825,13 @@ func (x *ServedCertificate) GetKey() string {
 		return x.Key
 	}
 	return ""
+}
+
+func (x *ServedCertificate) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
 }
 
 // Validation of client certificates.
@@ -1045,10 +1058,11 @@ const file_supercluster_v1_gateway_proto_rawDesc = "" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12!\n" +
 	"\faccept_terms\x18\x02 \x01(\bR\vacceptTerms\x12\x1c\n" +
 	"\tdirectory\x18\x03 \x01(\tR\tdirectory\x12\x0e\n" +
-	"\x02ca\x18\x04 \x01(\tR\x02ca\"[\n" +
+	"\x02ca\x18\x04 \x01(\tR\x02ca\"\x85\x01\n" +
 	"\x11ServedCertificate\x12*\n" +
 	"\vcertificate\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vcertificate\x12\x1a\n" +
-	"\x03key\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x03key\"r\n" +
+	"\x03key\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x03key\x12(\n" +
+	"\x05hosts\x18\x03 \x03(\tB\x12\xbaH\x0f\x92\x01\f\x10\x80\x02\"\ar\x05\x10\x01\x18\xfd\x01R\x05hosts\"r\n" +
 	"\x12ClientCertificates\x12\x19\n" +
 	"\x02ca\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x02ca\x12\x1a\n" +
 	"\boptional\x18\x02 \x01(\bR\boptional\x12%\n" +

@@ -407,7 +407,7 @@ func (x *Rate) GetDelay() *durationpb.Duration {
 // all proxies in a region. Idle connections are not counted.
 type ConnectionLimit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The maximum number that can be open. Further requests are rejected with status 429.
+	// The maximum number that can be open. Further requests are rejected.
 	// Required.
 	// Limit: 1 to 1,000,000.
 	Max uint32 `protobuf:"varint,1,opt,name=max,proto3" json:"max,omitempty"`
@@ -423,7 +423,12 @@ type ConnectionLimit struct {
 	// How long a request waits in the queue before it is rejected. Requires `queue`.
 	// Default: `1m`.
 	// Limit: 1ms to 1h.
-	QueueTimeout  *durationpb.Duration `protobuf:"bytes,4,opt,name=queue_timeout,json=queueTimeout,proto3" json:"queue_timeout,omitempty"`
+	QueueTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=queue_timeout,json=queueTimeout,proto3" json:"queue_timeout,omitempty"`
+	// The status of the response to a rejected request. The most specific policy that sets it decides for
+	// all connection limits. Requires feature level 8.
+	// Default: `429`.
+	// Limit: 429 or 503.
+	Status        uint32 `protobuf:"varint,5,opt,name=status,proto3" json:"status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,6 +489,13 @@ func (x *ConnectionLimit) GetQueueTimeout() *durationpb.Duration {
 		return x.QueueTimeout
 	}
 	return nil
+}
+
+func (x *ConnectionLimit) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
 }
 
 // A limit on the transfer rate of bodies, enforced by each proxy separately. At least one of
@@ -652,12 +664,13 @@ const file_supercluster_v1_limit_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x04\"\ar\x05\x10\x01\x18\x80\x01R\x03key\x12&\n" +
 	"\x05plans\x18\x05 \x03(\tB\x10\xbaH\r\x92\x01\n" +
 	"\x10\b\"\x06r\x04\x10\x01\x18?R\x05plans\x12/\n" +
-	"\x05delay\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05delay\"\xb4\x01\n" +
+	"\x05delay\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05delay\"\xd6\x01\n" +
 	"\x0fConnectionLimit\x12\x1b\n" +
 	"\x03max\x18\x01 \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=R\x03max\x12#\n" +
 	"\x03key\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x04\"\ar\x05\x10\x01\x18\x80\x01R\x03key\x12\x1f\n" +
 	"\x05queue\x18\x03 \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=R\x05queue\x12>\n" +
-	"\rqueue_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\fqueueTimeout\"d\n" +
+	"\rqueue_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\fqueueTimeout\x12 \n" +
+	"\x06status\x18\x05 \x01(\rB\b\xbaH\x05*\x03\x18\xd7\x04R\x06status\"d\n" +
 	"\tBandwidth\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\rR\x06upload\x12\x1a\n" +
 	"\bdownload\x18\x02 \x01(\rR\bdownload\x12#\n" +

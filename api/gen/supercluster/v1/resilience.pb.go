@@ -699,7 +699,11 @@ type Hash struct {
 	Ttl *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Hashes the client's IP address.
 	// Default: `false`.
-	Source        bool `protobuf:"varint,4,opt,name=source,proto3" json:"source,omitempty"`
+	Source bool `protobuf:"varint,4,opt,name=source,proto3" json:"source,omitempty"`
+	// Makes the cookie name an instance, so that a session stays there when instances are added. Requires
+	// `ttl` and feature level 8. Envoy hashes the cookie instead.
+	// Default: `false`.
+	Persistent    bool `protobuf:"varint,5,opt,name=persistent,proto3" json:"persistent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -758,6 +762,13 @@ func (x *Hash) GetTtl() *durationpb.Duration {
 func (x *Hash) GetSource() bool {
 	if x != nil {
 		return x.Source
+	}
+	return false
+}
+
+func (x *Hash) GetPersistent() bool {
+	if x != nil {
+		return x.Persistent
 	}
 	return false
 }
@@ -1232,12 +1243,15 @@ const file_supercluster_v1_resilience_proto_rawDesc = "" +
 	"slow_start\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tslowStart\x12\"\n" +
 	"\n" +
 	"zone_aware\x18\x04 \x01(\bH\x00R\tzoneAware\x88\x01\x01B\r\n" +
-	"\v_zone_aware\"\x8f\x01\n" +
+	"\v_zone_aware\"\xaf\x01\n" +
 	"\x04Hash\x12 \n" +
 	"\x06header\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x06header\x12 \n" +
 	"\x06cookie\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x06cookie\x12+\n" +
 	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x16\n" +
-	"\x06source\x18\x04 \x01(\bR\x06source\"\x9c\x02\n" +
+	"\x06source\x18\x04 \x01(\bR\x06source\x12\x1e\n" +
+	"\n" +
+	"persistent\x18\x05 \x01(\bR\n" +
+	"persistent\"\x9c\x02\n" +
 	"\x05Retry\x12(\n" +
 	"\battempts\x18\x01 \x01(\rB\a\xbaH\x04*\x02\x18\n" +
 	"H\x00R\battempts\x88\x01\x01\x12=\n" +

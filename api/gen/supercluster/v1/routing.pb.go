@@ -485,7 +485,12 @@ type BackendConnection struct {
 	Protocol string `protobuf:"bytes,1,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// Enables TLS to the instances. It never replaces the `tls` of the service's definition.
 	// Default: the `tls` of the service.
-	Tls           *ConnectionTLS `protobuf:"bytes,2,opt,name=tls,proto3" json:"tls,omitempty"`
+	Tls *ConnectionTLS `protobuf:"bytes,2,opt,name=tls,proto3" json:"tls,omitempty"`
+	// How long an attempt to connect can take, including the TLS handshake. Not valid in a listener's
+	// `forward`. Requires feature level 8.
+	// Default: `2s`.
+	// Limit: 1ms to 1h.
+	Timeout       *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,6 +535,13 @@ func (x *BackendConnection) GetProtocol() string {
 func (x *BackendConnection) GetTls() *ConnectionTLS {
 	if x != nil {
 		return x.Tls
+	}
+	return nil
+}
+
+func (x *BackendConnection) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
 	}
 	return nil
 }
@@ -1350,10 +1362,11 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
 	"\bAddEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb2\x01\n" +
 	"\x11BackendConnection\x126\n" +
 	"\bprotocol\x18\x01 \x01(\tB\x1a\xbaH\x17r\x15R\x00R\x04httpR\x05http2R\x04grpcR\bprotocol\x120\n" +
-	"\x03tls\x18\x02 \x01(\v2\x1e.supercluster.v1.ConnectionTLSR\x03tls\"\xf7\x01\n" +
+	"\x03tls\x18\x02 \x01(\v2\x1e.supercluster.v1.ConnectionTLSR\x03tls\x123\n" +
+	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\xf7\x01\n" +
 	"\rConnectionTLS\x12\x19\n" +
 	"\x02ca\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x02ca\x12\x1a\n" +
 	"\x03sni\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x03sni\x12'\n" +
@@ -1468,16 +1481,17 @@ var file_supercluster_v1_routing_proto_depIdxs = []int32{
 	17, // 9: supercluster.v1.BackendHeaders.set:type_name -> supercluster.v1.BackendHeaders.SetEntry
 	18, // 10: supercluster.v1.BackendHeaders.add:type_name -> supercluster.v1.BackendHeaders.AddEntry
 	5,  // 11: supercluster.v1.BackendConnection.tls:type_name -> supercluster.v1.ConnectionTLS
-	19, // 12: supercluster.v1.Files.content_types:type_name -> supercluster.v1.Files.ContentTypesEntry
-	4,  // 13: supercluster.v1.Mirror.connection:type_name -> supercluster.v1.BackendConnection
-	20, // 14: supercluster.v1.Timeouts.total:type_name -> google.protobuf.Duration
-	20, // 15: supercluster.v1.Timeouts.idle:type_name -> google.protobuf.Duration
-	20, // 16: supercluster.v1.Timeouts.try:type_name -> google.protobuf.Duration
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	20, // 12: supercluster.v1.BackendConnection.timeout:type_name -> google.protobuf.Duration
+	19, // 13: supercluster.v1.Files.content_types:type_name -> supercluster.v1.Files.ContentTypesEntry
+	4,  // 14: supercluster.v1.Mirror.connection:type_name -> supercluster.v1.BackendConnection
+	20, // 15: supercluster.v1.Timeouts.total:type_name -> google.protobuf.Duration
+	20, // 16: supercluster.v1.Timeouts.idle:type_name -> google.protobuf.Duration
+	20, // 17: supercluster.v1.Timeouts.try:type_name -> google.protobuf.Duration
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_routing_proto_init() }

@@ -59,7 +59,7 @@ func (l connectionLimit) filter(r *message.Request, next filter.Next) *message.R
 		return r.Aborted(context.Cause(ctx))
 	case p == nil:
 		l.set.metrics.rejected.WithLabelValues(l.tenant, unitConnections).Inc()
-		return reject(r, http.StatusTooManyRequests, "too many connections\n", time.Second)
+		return reject(r, cmp.Or(int(l.GetStatus()), http.StatusTooManyRequests), "too many connections\n", time.Second)
 	}
 	return next(r)
 }
