@@ -89,7 +89,7 @@ kubectl -n shop create secret tls shop-tls --cert tls.crt --key tls.key`)
 		customResource("Intention", "stuck", "{source: a b, destination: cart, action: deny}"))
 	r.kubectl("scale", "deployment/sc-controller", "--replicas=1")
 	shop.await("2 Invalid allow[0].clients[0]", "get", "accesspolicy/internal", "-o", acceptedStatus)
-	if out := region.cli("-n", "shop", "get", "access", "internal"); !strings.HasSuffix(out, "10.0.0.0/8") {
+	if out := region.cli("-n", "shop", "get", "access", "internal"); !strings.HasSuffix(out, "10.0.0.0/8\nat_destination: true") {
 		t.Errorf("after an invalid update, the policy is:\n%s", out)
 	}
 	region.ready("deployment/sc-controller")
