@@ -22,6 +22,11 @@ type serviceDocuments struct {
 	references int
 }
 
+// inConsul reports whether an instance has a name in Consul's DNS. Its routes keep naming the service, which `import consul` can fill.
+func inConsul(d *Document) bool {
+	return strings.HasSuffix(strings.TrimSuffix(d.Message.(*pb.Instance).GetAddress(), "."), ".consul")
+}
+
 // shortened returns the documents with `to` in one route of each service for whose instances it can stand.
 func shortened(documents []*Document, kept []string) []*Document {
 	services := map[string]*serviceDocuments{}
@@ -62,7 +67,7 @@ func shortened(documents []*Document, kept []string) []*Document {
 		slices.SortStableFunc(s.routes, func(a, b *Document) int { return len(nameOf(a)) - len(nameOf(b)) })
 		// `to` creates a service with the route's name. It cannot take over one that an earlier import has written.
 		i := slices.IndexFunc(s.routes, func(d *Document) bool { return services[nameOf(d)] == nil })
-		if i >= 0 && s.references == len(s.routes) {
+		if i >= 0 && s.references == len(s.routes) && !slices.ContainsFunc(s.instances, inConsul) {
 			s.shorten(s.routes[i], hashes, replaced)
 		}
 	}

@@ -62,6 +62,7 @@ func TestFiles_WritesTheShortFormOnlyIfItMeansTheSame(t *testing.T) {
 		"another's name": func(p parts) { p.result.Add(&pb.Service{Name: "shop"}) },
 		"a mirror":       func(p parts) { p.result.Add(&pb.Route{Name: "b", Mirror: &pb.Mirror{Service: "app"}}) },
 		"unverified TLS": func(p parts) { p.service.Tls = &pb.BackendTLS{InsecureSkipVerify: true} },
+		"a Consul name":  func(p parts) { p.instance.Address = "app.service.consul" },
 		"a backup":       func(p parts) { p.instance.Backup = true },
 		"a TCP check":    func(p parts) { p.instance.Checks = []*pb.Check{{Type: pb.CheckType_CHECK_TYPE_TCP}} },
 		"a hash": func(p parts) {
