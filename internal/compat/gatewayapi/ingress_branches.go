@@ -203,6 +203,9 @@ func (a *annotations) readSatisfy() {
 		if a.wantsAny() {
 			a.adoptAllowlist()
 		}
+		if value == "any" && len(a.access.GetAllow()) > 1 && (a.basic != nil || a.external != nil) {
+			return false // a route can match only the networks of one rule
+		}
 		a.satisfyAny = value == "any" && len(a.access.GetAllow()) > 0 && (a.basic != nil || a.external != nil)
 		if value == "any" && len(a.access.GetDeny()) > 0 {
 			a.differs("satisfy", "denylist-source-range also applies to authenticated clients")

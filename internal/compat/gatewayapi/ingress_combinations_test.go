@@ -45,6 +45,10 @@ func TestIngress_Combinations(t *testing.T) {
 		secret("wild, namespace: b", ca.Issue(testca.Names("*.y.test"))) + secret("own, namespace: b", ca.Issue(testca.Names("b.x.test"))) +
 		secret("stage, namespace: b", ca.Issue(testca.Names("b.x.test", "a.x.test")))
 	root, wild := below("/"), withTLSFor("a.x.test", "wild", "a.x.test")
+	many := "allowlist-source-range="
+	for n := range 70 {
+		many += fmt.Sprintf("10.0.%d.0/24,", n)
+	}
 	plainY := annotated("a", withHost("a.y.test", root))
 	oldPrefix := func(s string) string { return strings.Replace(s, "nginx.ingress.", "ingress.", 1) }
 	for _, c := range []struct {
@@ -127,6 +131,8 @@ func TestIngress_Combinations(t *testing.T) {
 				annotated("b, namespace: b", root, "server-alias=c.test"), "ud", answers{"c.test/": "a /"}, "",
 		},
 		{"harmless values", annotated("a", root, "whitelist-source-range=", "secure-backends=false"), "u", answers{"/": "a /"}, ""},
+		{"long allowlist", annotated("a", root, many), "u", nil, `clients:"10.0.0.0/24"|allow:{clients:"10.0.64.0/24"`},
+		{"long allowlist or a password", annotated("a", root, many, basic, users, either), "c", answers{"/": "403"}, ""},
 		{"empty allowlist", annotated("a", root, "allowlist-source-range="), "c", answers{"/": "403"}, ""},
 		{"asterisk", annotated("a", root) + annotated("b", starting("/*")), "ud", answers{"/x": "a /x", "/*x": "b /*x"}, ""},
 		{"protected asterisk", annotated("a", root) + annotated("b", starting("/b/*"), office), "uc", answers{"/b/x": "403"}, ""},

@@ -32,15 +32,20 @@ func (a *annotations) networks(names ...string) (list []string) {
 	return list
 }
 
+// clientRules returns as many rules as it takes to list some networks.
+func clientRules(networks []string) (all []*pb.AccessRule) {
+	const perRule = 64
+	for part := range slices.Chunk(networks, perRule) {
+		all = append(all, &pb.AccessRule{Clients: part})
+	}
+	return all
+}
+
 func (a *annotations) readSourceRanges() {
 	// The listeners normalize slashes, so a host need not reject %2F.
 	access := &pb.Access{LiteralPaths: true}
-	if allowed := a.networks("allowlist-source-range", "whitelist-source-range"); len(allowed) > 0 {
-		access.Allow = []*pb.AccessRule{{Clients: allowed}}
-	}
-	if denied := a.networks("denylist-source-range"); len(denied) > 0 {
-		access.Deny = []*pb.AccessRule{{Clients: denied}}
-	}
+	access.Allow = clientRules(a.networks("allowlist-source-range", "whitelist-source-range"))
+	access.Deny = clientRules(a.networks("denylist-source-range"))
 	if len(access.GetAllow())+len(access.GetDeny()) > 0 && a.accepts("a source-range annotation", access) {
 		a.access = access
 	}
