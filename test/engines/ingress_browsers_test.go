@@ -17,6 +17,7 @@ func TestEnvoy_IngressPreflights(t *testing.T) {
 	g.ingress("s-listed/ web", cors, "cors-allow-origin=https://a.test, https://*.b.test", "cors-allow-headers=X-Token", "cors-max-age=60",
 		"allowlist-source-range=127.0.0.2")
 	g.ingress("s-listed/ next", "canary=true", "canary-by-header=origin", "canary-by-header-value=https://c.test")
+	g.ingress("office/ web", cors, "allowlist-source-range=127.0.0.2")
 	g.ingress("closed/ web", cors, "auth-type=digest")
 	g.run(t)
 
@@ -29,7 +30,8 @@ func TestEnvoy_IngressPreflights(t *testing.T) {
 		exchange{request: "OPTIONS any/app", want: "204"},
 		exchange{request: "OPTIONS any/other", headers: from("https://a.test"), shown: origin, want: "200 next []"},
 		exchange{request: "any/app;x", want: "200 next"},
-		exchange{request: "any/app", headers: list("origin: https://a.test"), shown: origin, want: "200 web [https://a.test]"},
+		exchange{request: "any/app", headers: list("origin: https://a.test"), shown: origin, want: "200 web [*]"},
+		exchange{request: "office/", headers: list("origin: https://a.test"), shown: origin, want: "403 [*]"},
 		exchange{request: listed, headers: from("https://a.test"), shown: all, want: "204 " + methods + " [true] [60] [https://a.test]"},
 		exchange{request: listed, headers: from("https://x.b.test"), shown: list("access-control-allow-headers"), want: "204 [X-Token]"},
 		exchange{request: listed, headers: from("https://a.test.example"), shown: origin, want: "200  []"},
@@ -49,6 +51,7 @@ func TestEnvoy_IngressSessionCookies(t *testing.T) {
 	const cookie = "affinity=cookie"
 	g.ingress("all/ pair", cookie, "session-cookie-name=route", "session-cookie-path=/app", "session-cookie-domain=.all.test",
 		"session-cookie-samesite=Strict", "session-cookie-secure=true", "session-cookie-max-age=60", "proxy-cookie-path=/ /other/")
+	g.ingress("sub/one pair", cookie)
 	g.ingress("none/ pair", cookie, "session-cookie-samesite=None")
 	g.ingress("expires/ pair", cookie, "session-cookie-expires=90", "affinity-mode=persistent", "proxy-connect-timeout=10")
 	g.ingress("login/ login", cookie, "session-cookie-secure=true", "session-cookie-max-age=60")
@@ -57,6 +60,7 @@ func TestEnvoy_IngressSessionCookies(t *testing.T) {
 	value := regexp.MustCompile(`"[0-9a-f]{8,}"`)
 	for host, want := range map[string]string{
 		"all/":     "route=X; Max-Age=60; Path=/app; Domain=.all.test; SameSite=Strict; Secure; HttpOnly]",
+		"sub/one":  "INGRESSCOOKIE=X; Path=/one; HttpOnly]",
 		"none/":    "INGRESSCOOKIE=X; Path=/; SameSite=None; Secure; HttpOnly]",
 		"expires/": "INGRESSCOOKIE=X; Max-Age=90; Path=/; HttpOnly]",
 		"login/":   own + ",INGRESSCOOKIE=X; Max-Age=60; Path=/; Secure; HttpOnly]",
@@ -106,4 +110,23 @@ func TestEnvoy_IngressWellKnownPaths(t *testing.T) {
 		exchange{request: "rewrites/apps", want: "403"},
 	)
 	g.expectEvents(t, map[string]string{"s-cloud": "", "rewrites": "NotServed"})
+}
+
+func TestEnvoy_IngressEncodedPaths(t *testing.T) {
+	g := newIngressRig(t)
+	g.service(t, "web", nil, echo("web"))
+	g.ingress("at/ web", "server-snippet=location ~ ^/.*/s/prometheus$ {return 403;} location ~ ^/b$ {return 403;}")
+	g.ingress("at/@admin web", "allowlist-source-range=127.0.0.2")
+	g.ingress("end/(app|@x)(/|$)(.*) web", "rewrite-target=/$3")
+	g.run(t)
+	g.expect(t,
+		exchange{request: "at/%40admin", want: "403"},
+		exchange{request: "at//%40admin/x", want: "403"},
+		exchange{request: "at/%40admin", from: "127.0.0.2", want: "200 web"},
+		exchange{request: "at/%40admins", want: "200 web"},
+		exchange{request: "at/a/s/prometheus%0a", want: "403"},
+		exchange{request: "at/b%0a", want: "403"},
+		exchange{request: "end/app", want: "200 web"},
+		exchange{request: "end/%40x/y", want: "200 web"},
+	)
 }

@@ -93,6 +93,7 @@ func TestEnvoy_IngressPassthroughWithoutCertificates(t *testing.T) {
 	g.service(t, "own", &tls.Config{Certificates: []tls.Certificate{g.ca.Issue(testca.Names("*.test"))}}, echo("own"))
 	g.ingress("pass/ own", "ssl-passthrough=true")
 	g.run(t)
+	g.expect(t, exchange{request: "pass/", want: "200 own"})
 	g.expect(t, exchange{request: "https://pass/", want: "200 own"}, exchange{request: "https://other/", unverified: true, want: "404"})
 }
 

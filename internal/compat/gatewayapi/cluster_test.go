@@ -337,7 +337,7 @@ var clusterCases = []struct {
 	}},
 	{
 		name: "invalid paths of an Ingress",
-		input: ingressOf("a", paths("ImplementationSpecific", "/app/?(.*) x")) + ingressOf("b", paths("Exact", "/b c")) +
+		input: ingressOf("a", paths("ImplementationSpecific", "/app/?(.*) x")) + ingressOf("b", paths("Exact", "/b#c")) +
 			ingressOf("c, annotations: {nginx.ingress.kubernetes.io/use-regex: 'true'}",
 				withHost("c.test", paths("Prefix", "/cs?(?!x)"))),
 		want: []string{

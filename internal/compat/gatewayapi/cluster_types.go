@@ -32,6 +32,8 @@ type Cluster struct {
 	StoredChain func(namespace, name string) string
 	// ClassService is optional. It returns the annotations of the Service that the controller has created for an IngressClass.
 	ClassService func(class Reference) (annotations map[string]string, exists bool)
+	// Unready is optional. It reports whether a Service has no ready endpoint.
+	Unready func(service Reference) bool
 	// Upgrading is set while the region is below feature level 8. Annotations that need it are then not applied.
 	Upgrading bool
 	// Memory is optional, and speeds up a series of translations.

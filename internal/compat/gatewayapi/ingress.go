@@ -52,6 +52,11 @@ func (in *ingress) note(verdict IngressVerdict, reason, format string, args ...a
 	}
 }
 
+// classNamedBy returns the class of an Ingress, or nothing. As in ingress-nginx, the field wins over the annotation.
+func classNamedBy(o *object) string {
+	return cmp.Or(o.spec.get("ingressClassName").value(), o.root.get("metadata", "annotations", "kubernetes.io/ingress.class").value())
+}
+
 func (c *cluster) addIngresses(classes, ingresses []*object) {
 	for _, class := range classes {
 		if class.spec.get("controller").value() != c.Controller {
@@ -59,7 +64,7 @@ func (c *cluster) addIngresses(classes, ingresses []*object) {
 		}
 		isDefault := class.root.get("metadata", "annotations", "ingressclass.kubernetes.io/is-default-class").value() == "true"
 		own := slices.DeleteFunc(slices.Clone(ingresses), func(o *object) bool {
-			name := o.root.get("metadata", "annotations", "kubernetes.io/ingress.class").or(o.spec.get("ingressClassName").value())
+			name := classNamedBy(o)
 			return name != class.Name && (name != "" || !isDefault) || c.out.Statuses[o.Reference] != nil
 		})
 		if _, hasAddress := c.classService(class); len(own) == 0 && !hasAddress {

@@ -1,9 +1,12 @@
 package gatewayapi
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -18,11 +21,14 @@ var (
 	sameSite     = regexp.MustCompile(`^(?i:none|lax|strict)$`)
 )
 
+// sessionCookie has the attributes of the session cookie. Without a path, it has that of its location.
+type sessionCookie struct{ path, others string }
+
 // readAffinity replaces the result of readHash, as in ingress-nginx.
 func (a *annotations) readAffinity() {
 	lifetime := a.number("session-cookie-max-age", a.number("session-cookie-expires", 0))
 	hash := &pb.Hash{Cookie: a.text("session-cookie-name", "INGRESSCOOKIE"), Ttl: seconds(lifetime)}
-	attributes := a.cookieAttributes()
+	cookie := a.cookieAttributes()
 	a.take("affinity-mode", func(value string) bool { return value == "balanced" || value == "persistent" })
 	a.take("affinity", func(value string) bool { return value == "cookie" })
 	if !a.taken["affinity"] {
@@ -34,27 +40,59 @@ func (a *annotations) readAffinity() {
 		}
 		hash.Persistent = a.builtin && a.available("affinity-mode")
 	}
-	if attributes != "; Path=/" {
-		if lifetime > 0 {
-			attributes = fmt.Sprint("; Max-Age=", lifetime, attributes)
-		}
-		hash.Ttl = seconds(cookieMark)
-		a.sessionCookie = &pb.MessageChange{Headers: &pb.HeaderChange{Replace: []*pb.HeaderReplacement{{
-			Name: "set-cookie", Find: fmt.Sprintf(`"; Max-Age=%d; Path=/;`, cookieMark), With: `"` + attributes + ";", Anywhere: true,
-		}}}}
-	}
+	a.sessionCookie = cookie
 	a.balance("affinity", hash)
 }
 
+// setSessionCookie gives the session cookie of a rule its attributes.
+func (a *annotations) setSessionCookie(r *rule, l location) {
+	k := a.sessionCookie
+	if k == nil || r.resilience.GetBalance().GetHash().GetTtl() == nil {
+		return
+	}
+	attributes := "; Path=" + cmp.Or(k.path, l.cookiePath()) + k.others
+	if attributes == "; Path=/" {
+		return
+	}
+	r.resilience = proto.CloneOf(r.resilience)
+	hash := r.resilience.GetBalance().GetHash()
+	if lifetime := hash.GetTtl().GetSeconds(); lifetime > 0 {
+		attributes = fmt.Sprint("; Max-Age=", lifetime, attributes)
+	}
+	hash.Ttl = seconds(cookieMark)
+	changeHeaders(&r.transform.Response, &pb.MessageChange{Headers: &pb.HeaderChange{Replace: []*pb.HeaderReplacement{{
+		Name: "set-cookie", Find: fmt.Sprintf(`"; Max-Age=%d; Path=/;`, cookieMark), With: `"` + attributes + ";", Anywhere: true,
+	}}}})
+}
+
+// cookiePath returns the path of the Ingress. Of an expression, or a path that a cookie cannot have, it returns the first whole segments.
+func (l location) cookiePath() string {
+	path := l.text
+	if l.expression != "" && l.ingressPath.spec != nil {
+		path = l.ingressPath.spec.get("path").or("/") // the text of a Prefix can have gained a slash
+	}
+	start := plainStart.FindString(path)
+	if l.expression != "" && start != path {
+		start = plainStart.FindString(literalStart(path))
+	}
+	switch {
+	case start == path, l.expression == "" && cookiePath.MatchString(path):
+		return path
+	case start != "" && strings.HasPrefix(strings.TrimPrefix(path, start), "(/"):
+		return start
+	}
+	return cmp.Or(start[:max(strings.LastIndexByte(start, '/'), 0)], "/")
+}
+
 // cookieAttributes returns those of the session cookie, other than its lifetime and HttpOnly.
-func (a *annotations) cookieAttributes() string {
+func (a *annotations) cookieAttributes() *sessionCookie {
 	text := func(name string, valid *regexp.Regexp) string {
 		if name = "session-cookie-" + name; !valid.MatchString(a.values[name]) {
 			return ""
 		}
 		return a.text(name, "")
 	}
-	all := "; Path=/" + strings.TrimPrefix(text("path", cookiePath), "/")
+	all := ""
 	if domain := text("domain", cookieDomain); domain != "" {
 		all += "; Domain=" + domain
 	}
@@ -66,5 +104,5 @@ func (a *annotations) cookieAttributes() string {
 	if a.flag("session-cookie-secure", strings.EqualFold(site, "none")) {
 		all += "; Secure"
 	}
-	return all
+	return &sessionCookie{text("path", cookiePath), all}
 }

@@ -68,7 +68,7 @@ type annotations struct {
 	mirror                 *pb.Mirror
 	errorSource            *pb.PageSource
 	responseHeaders        *pb.MessageChange
-	sessionCookie          *pb.MessageChange
+	sessionCookie          *sessionCookie
 	tls                    *pb.ConnectionTLS
 	basic                  *pb.BasicAuth
 	external               *externalCheck

@@ -117,7 +117,7 @@ func (l location) both(first, second *pb.RouteMatch) (_ *pb.RouteMatch, ok bool)
 // branchRule returns what a branch does with its requests.
 func (c *cluster) branchRule(g *ingressGateway, h *ingressHost, l location, b branch) *rule {
 	a, r := l.in.settings, c.newRule(l.in.route, nil)
-	r.grpc, r.tls, r.connectTimeout, r.action.Answer = a.grpc, a.tls, a.connectTimeout, &pb.Answer{Status: 503}
+	r.grpc, r.tls, r.connectTimeout, r.action.Answer = a.grpc, h.backendTLS(c, l), a.connectTimeout, &pb.Answer{Status: 503}
 	if l.backend != nil && a.redirect == nil {
 		if backends := c.backendsFor(r, l, b.canary); len(backends) > 0 {
 			r.action.Answer = nil
@@ -128,6 +128,7 @@ func (c *cluster) branchRule(g *ingressGateway, h *ingressHost, l location, b br
 	if a.preflight != nil && b.snippet == a.preflight {
 		r.transform.Cors = nil
 	}
+	a.allowAnyOrigin(r, l)
 	c.describeErrors(r, l)
 	if k := h.clients(); k != nil {
 		change := &pb.HeaderChange{SetTemplate: k.headers(), Remove: lookalikes(slices.Sorted(maps.Keys(k.headers()))...)}
@@ -143,9 +144,10 @@ func (c *cluster) branchRule(g *ingressGateway, h *ingressHost, l location, b br
 			access = s.access
 		}
 	}
-	changeHeaders(&r.transform.Response, a.sessionCookie) // the first replacement that matches applies
+	a.setSessionCookie(r, l) // the first replacement that matches applies
 	changeHeaders(&r.transform.Response, a.responseHeaders)
 	a.yieldToPolicies(r, l)
+	refuseCredentials(r)
 	if b.snippet == nil || b.snippet.action == nil { // NGINX runs `return` before any check
 		c.guard(g, h, l, r, access, b.trusted)
 		if !b.unlimited {

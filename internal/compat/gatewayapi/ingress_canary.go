@@ -101,7 +101,11 @@ func (c *cluster) attachCanary(h *ingressHost, p ingressPath) (why string) {
 	return ""
 }
 
-// backendsFor returns the backends of a location with a weight for its canary. Without a valid backend, a canary receives nothing.
+func (c *cluster) isUnready(to Reference) bool {
+	return c.Unready != nil && to.is("", "Service") && c.find(to).spec.get("type").value() != "ExternalName" && c.Unready(to)
+}
+
+// backendsFor returns the backends of a location with a weight for its canary. Without a ready backend, a canary receives nothing.
 func (c *cluster) backendsFor(r *rule, l location, weight uint32) []*pb.Backend {
 	var other *pb.Backend
 	if weight > 0 {
@@ -109,6 +113,8 @@ func (c *cluster) backendsFor(r *rule, l location, weight uint32) []*pb.Backend 
 		var p *problem
 		if other, p = c.resolve(r, to, number); p != nil {
 			l.canary.in.unresolved = p
+		} else if other != nil && c.isUnready(to) {
+			other = nil
 		}
 	}
 	if other != nil && weight == l.canary.in.settings.canary.total {

@@ -142,6 +142,9 @@ func (g *ingressGateway) forwardingPolicy() *pb.Transform {
 func unlessScheme(m *match, scheme string) *match {
 	narrower := *m
 	narrower.conditions = proto.CloneOf(m.conditions)
+	if other, ok := m.conditions.GetExcept().GetHeaderPatterns()["x-forwarded-proto"]; ok { // it comes from a snippet
+		scheme += "|(?:" + other + ")"
+	}
 	except := &pb.RouteExceptions{HeaderPatterns: map[string]string{"x-forwarded-proto": scheme}}
 	proto.Merge(narrower.conditions, &pb.RouteMatch{Except: except})
 	return &narrower

@@ -180,7 +180,7 @@ func TestIngress_PoliciesWin(t *testing.T) {
 		annotation, lost string
 		policy           proto.Message
 	}{
-		{"enable-cors=true", `origins:"*"`, &pb.Transform{Cors: &pb.Cors{Origins: []string{"https://app.test"}}}},
+		{"enable-cors=true", `key:"access-control-allow-origin" value:"*"`, &pb.Transform{Cors: &pb.Cors{Origins: []string{"https://app.test"}}}},
 		{"affinity=cookie", "INGRESSCOOKIE", &pb.Resilience{Balance: &pb.Balance{Hash: &pb.Hash{Cookie: "x"}}}},
 		{"proxy-next-upstream=off", "attempts:0", &pb.Resilience{Retry: &pb.Retry{Attempts: proto.Uint32(2)}}},
 		{"proxy-read-timeout=77", "seconds:77", &pb.Resilience{Timeouts: &pb.Timeouts{Idle: seconds(5)}}},

@@ -9,6 +9,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 )
 
+const allowOrigin, allowCredentials = "access-control-allow-origin", "access-control-allow-credentials"
+
 func (a *annotations) readCORS() {
 	const (
 		usualHeaders = "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization"
@@ -39,7 +41,7 @@ func (a *annotations) readCORS() {
 		"access-control-allow-methods": methods, "access-control-allow-headers": headers, "access-control-max-age": strconv.Itoa(int(maxAge)),
 	}
 	if credentials {
-		set["access-control-allow-credentials"] = "true"
+		set[allowCredentials] = "true"
 	}
 	if expose != "" {
 		set["access-control-expose-headers"] = expose
@@ -50,7 +52,6 @@ func (a *annotations) readCORS() {
 // answerPreflights responds to the OPTIONS requests of allowed origins with 204, as ingress-nginx does. That takes a route of
 // its own, because a cors policy responds with 200.
 func (a *annotations) answerPreflights(origins []string, set map[string]string) {
-	const allowOrigin = "access-control-allow-origin"
 	when, h := &pb.RouteMatch{Methods: []string{"OPTIONS"}}, &pb.HeaderChange{Set: set}
 	if slices.Contains(origins, "*") {
 		h.Set[allowOrigin] = "*"
@@ -71,5 +72,26 @@ func (a *annotations) answerPreflights(origins []string, set map[string]string) 
 		a.differs("enable-cors", "a preflight receives status 200, because the lists are too long or span several lines")
 	default:
 		a.preflight = s
+	}
+}
+
+// allowAnyOrigin sends the origin `*` as such. A cors policy would repeat that of the request, for which browsers accept credentials.
+func (a *annotations) allowAnyOrigin(r *rule, l location) {
+	cors := r.transform.GetCors()
+	if a.preflight == nil || !slices.Contains(cors.GetOrigins(), "*") || a.hasCORSPolicy(l) {
+		return
+	}
+	set := map[string]string{allowOrigin: "*"}
+	if len(cors.GetExpose()) > 0 {
+		set["access-control-expose-headers"] = strings.Join(cors.GetExpose(), ", ")
+	}
+	r.transform.Cors = nil
+	changeHeaders(&r.transform.Response, &pb.MessageChange{Headers: &pb.HeaderChange{Set: set}})
+}
+
+// refuseCredentials protects a rule that still needs a cors policy for any origin, to answer its preflights.
+func refuseCredentials(r *rule) {
+	if slices.Contains(r.transform.GetCors().GetOrigins(), "*") {
+		changeHeaders(&r.transform.Response, &pb.MessageChange{Headers: &pb.HeaderChange{Remove: []string{allowCredentials}}})
 	}
 }

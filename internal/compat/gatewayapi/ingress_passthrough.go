@@ -21,6 +21,23 @@ func (h *ingressHost) passesThrough() bool {
 	return ok
 }
 
+// passedPath returns the index of the path whose backend receives the connections of a host with ssl-passthrough, or -1.
+func (h *ingressHost) passedPath() int {
+	s, ok := h.settings[sslPassthrough]
+	return slices.IndexFunc(h.paths, func(p ingressPath) bool { return ok && p.in.Namespace == s.from.Namespace && p.text == "/" })
+}
+
+// passesTo reports whether the backend of a path is that one, and so expects TLS.
+func (h *ingressHost) passesTo(c *cluster, p ingressPath) bool {
+	root := h.passedPath()
+	if root < 0 {
+		return false
+	}
+	passed, passedPort := c.backendOf(h.paths[root].in.Namespace, h.paths[root].backend)
+	to, port := c.backendOf(p.in.Namespace, p.backend)
+	return to == passed && port == passedPort
+}
+
 // isProtected reports whether annotations or policies reject some requests of an Ingress.
 func (c *cluster) isProtected(in *ingress) bool {
 	a := in.settings
@@ -36,7 +53,7 @@ func (c *cluster) addPassthrough(g *ingressGateway, h *ingressHost) {
 		return
 	}
 	from := h.settings[sslPassthrough].from
-	root := slices.IndexFunc(h.paths, func(p ingressPath) bool { return p.in.Namespace == from.Namespace && p.text == "/" })
+	root := h.passedPath()
 	switch {
 	case strings.Contains(h.name, "*") || root < 0:
 		h.shutDown("%s requires an exact host name, and a backend for the path /", sslPassthrough)

@@ -97,7 +97,7 @@ func (h *ingressHost) locations(c *cluster) (all []location) {
 		case p.spec == nil:
 			all = append(all, c.defaultLocation(p))
 		case !expressions[p.in.Namespace]:
-			all = append(all, location{ingressPath: p, match: h.literalMatch(c, p)})
+			all = append(all, location{ingressPath: p, match: c.acceptEscapes(p, h.literalMatch(c, p))})
 		case p.isSplit():
 			add(p.below())
 			if !exact[p.text] {
@@ -131,13 +131,13 @@ func (c *cluster) pathMatch(p ingressPath, kind, value string) *match {
 func (h *ingressHost) literalMatch(c *cluster, p ingressPath) *match {
 	switch p.kind {
 	case "Exact":
-		return c.pathMatch(p, "Exact", p.text)
+		return c.pathMatch(p, "Exact", escapeSpaces(p.text))
 	case "Prefix":
 		m := c.pathMatch(p, "PathPrefix", p.text)
 		m.rank = min(len(strings.TrimRight(p.text, "/")+"/"), maxPath)
 		return m
 	}
-	m := &match{checker: c.checker, conditions: &pb.RouteMatch{StartsWith: p.text}, rank: min(len(p.text), maxPath)}
+	m := &match{checker: c.checker, conditions: &pb.RouteMatch{StartsWith: escapeSpaces(p.text)}, rank: min(len(p.text), maxPath)}
 	if start, _, starred := strings.Cut(p.text, "*"); starred && literalPath.MatchString(p.text) && h.canIgnore(c, p, start) {
 		m.conditions = &pb.RouteMatch{Regex: regexp.QuoteMeta(p.text) + ".*"}
 		p.in.note(IngressDiffers, "LiteralPath", "The * in the path %s is not a wildcard. As in ingress-nginx, it only matches itself", p.text)
@@ -161,7 +161,7 @@ func (h *ingressHost) canIgnore(c *cluster, p ingressPath, start string) bool {
 func startingWith(expression string) string { return "(?i)(?:" + expression + ").*" }
 
 func (c *cluster) expressionMatch(p ingressPath) *match {
-	m := c.pathMatch(p, "RegularExpression", startingWith(p.text))
+	m := c.pathMatch(p, "RegularExpression", c.expressionFor(p))
 	if m.closed { // the literal start keeps other paths open
 		start := plainStart.FindString(literalStart(p.text))
 		m = c.pathMatch(p, "RegularExpression", "(?i)"+regexp.QuoteMeta(start)+".*")
@@ -222,8 +222,8 @@ func (c *cluster) addLocation(g *ingressGateway, h *ingressHost, l location) {
 	}
 	if bare := h.withoutSlash(l); bare != "" && !rules[0].closed && a.redirect == nil {
 		redirect := c.newRule(in.route, nil)
-		redirect.action.Redirect = &pb.Redirect{Path: l.text, Status: 301}
-		exact := &pb.RouteMatch{Path: bare, HostPattern: h.pattern()}
+		redirect.action.Redirect = &pb.Redirect{Path: escapeSpaces(l.text), Status: 301}
+		exact := &pb.RouteMatch{Path: escapeSpaces(bare), HostPattern: h.pattern()}
 		write(redirect, &match{checker: c.checker, conditions: exact, rank: rankExact}, " slash", g.allPorts(h))
 	}
 	for i, b := range branches {
@@ -281,7 +281,7 @@ var (
 
 // rewritePath applies rewrite-target, which replaces the whole path. A URL redirects, and a final `?` drops the query.
 func (a *annotations) rewritePath(r *rule, p ingressPath) {
-	parts, whole := rewriteTarget.FindStringSubmatch(a.rewrite), "^(?:"+startingWith(p.text)+")$"
+	parts, whole := rewriteTarget.FindStringSubmatch(a.rewrite), "^(?:"+a.cluster.expressionFor(p)+")$"
 	expression, err := regexp.Compile(whole)
 	if parts == nil || err != nil {
 		r.closed = true // the backend must not receive the path as it is

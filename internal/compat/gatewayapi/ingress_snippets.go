@@ -62,8 +62,8 @@ type snippetKey struct {
 type convertedSnippet struct {
 	routes []snippetRoute
 	why    string
-	// changesServer is set if the routes leave out a change of the Server header.
-	changesServer bool
+	// differences describe how the routes deviate from the snippet.
+	differences []string
 }
 
 func (a *annotations) readSnippets() {
@@ -169,8 +169,8 @@ func (a *annotations) snippet(name string, ofServer bool) []snippetRoute {
 	if s.why != "" {
 		a.reject(name, "%s", s.why)
 	}
-	if s.changesServer {
-		a.differs(name, "responses always have the header `server: supercluster`")
+	for _, how := range s.differences {
+		a.differs(name, how)
 	}
 	return s.routes
 }
@@ -186,10 +186,7 @@ func convertSnippet(key snippetKey) *convertedSnippet {
 	}
 	out := &convertedSnippet{}
 	for _, d := range result.Directives {
-		other := func(note string) bool { return !strings.Contains(note, "`server: supercluster`") }
-		if d.Verdict == conversion.Different && len(d.Notes) > 0 && !slices.ContainsFunc(d.Notes, other) {
-			out.changesServer = true // the backend's header stays hidden
-		} else if d.Verdict == conversion.Different || d.Verdict == conversion.Manual {
+		if !out.tolerates(d) {
 			name, _, _ := strings.Cut(d.Text, " ")
 			return &convertedSnippet{why: fmt.Sprintf("%s in line %d has no exact equivalent. %s", name, d.Line, strings.Join(d.Notes, " "))}
 		}
@@ -221,9 +218,42 @@ func convertSnippet(key snippetKey) *convertedSnippet {
 		if len(r.GetListeners()) == 1 {
 			s.scheme = schemes[r.GetListeners()[0]]
 		}
-		out.routes = append(out.routes, s)
+		if endAnchor.MatchString(key.text) {
+			out.routes = append(out.routes, withFinalNewline(s)...)
+		} else {
+			out.routes = append(out.routes, s)
+		}
 	}
 	return out
+}
+
+// ownVariable matches a directive that sets a variable of ingress-nginx's template.
+var ownVariable = regexp.MustCompile(`(?i)^set\s+["']?\$(pass_access_scheme|pass_port|pass_server_port|best_http_host|req_id|proxy_host|` +
+	`proxy_upstream_name|proxy_alternative_upstream_name)\b`)
+
+// tolerates reports whether a directive can be served, and records how its effect differs.
+func (s *convertedSnippet) tolerates(d *conversion.Directive) bool {
+	parts := ownVariable.FindStringSubmatch(d.Text)
+	if parts != nil && !strings.Contains(snippetVariables, strings.TrimSuffix(d.Text, ";")+";") {
+		s.differences = append(s.differences, "setting $"+parts[1]+" does not change the forwarded request. Use proxy_set_header")
+		if strings.Contains(strings.ToLower(parts[1]), "upstream") {
+			return false // it selects another backend
+		}
+	}
+	if d.Verdict != conversion.Different {
+		return d.Verdict != conversion.Manual
+	}
+	for _, note := range d.Notes {
+		switch {
+		case strings.Contains(note, "`server: supercluster`"): // the backend's header stays hidden
+			s.differences = append(s.differences, "responses always have the header `server: supercluster`")
+		case strings.Contains(note, "sets X-Forwarded-Proto to the scheme"):
+			s.differences = append(s.differences, "$http_x_forwarded_proto is the scheme of the connection, unless the peer is in trustedNetworks")
+		default:
+			return false
+		}
+	}
+	return len(d.Notes) > 0
 }
 
 func snippetRouteOf(r *pb.Route, policies []proto.Message) (s snippetRoute, ok bool) {

@@ -44,7 +44,7 @@ func (c *cluster) evasions(l location) []*match {
 
 // spellings returns an expression for the paths that a backend may take for those of a location.
 func (l location) spellings() string {
-	loose := func(path string) string { return strings.ReplaceAll(regexp.QuoteMeta(path), "/", looseSlash) }
+	loose := func(path string) string { return strings.ReplaceAll(anyEncodingOf(path), "/", looseSlash) }
 	switch {
 	case l.expression != regexp.QuoteMeta(l.expression):
 		return anyLoosePath
@@ -137,8 +137,9 @@ func (a *annotations) removeForgeries(r *rule, checked bool) bool {
 		}
 		h.Remove = append(h.Remove, more...)
 	}
-	if proto.Size(h) > 0 {
-		r.transform.Request = &pb.MessageChange{Headers: h}
+	if proto.Size(h) == 0 {
+		return true
 	}
+	r.transform.Request = &pb.MessageChange{Headers: h}
 	return a.valid(targeted(&pb.Transform{Request: r.transform.GetRequest()}, checkTarget())) == nil
 }

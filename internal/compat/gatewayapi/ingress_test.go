@@ -270,7 +270,7 @@ func TestIngress_Policies(t *testing.T) {
 		{"proxy-send-timeout=30", `timeouts:{idle:{seconds:60}}`, IngressUnchanged},
 		{"proxy-read-timeout=604800", `timeouts:{idle:{}}`, IngressUnchanged},
 		{"proxy-read-timeout=10m", `!timeouts`, IngressDiffers},
-		{"enable-cors=true", `cors:{origins:"*" methods:"GET"`, IngressUnchanged},
+		{"enable-cors=true", `headers:{set:{key:"access-control-allow-origin" value:"*"}}`, IngressUnchanged},
 		{"enable-cors=true", `!credentials:true`, IngressUnchanged},
 		{"enable-cors=true cors-allow-origin=https://b.test cors-max-age=60", `credentials:true max_age:{seconds:60}`, IngressUnchanged},
 		{"enable-cors=true cors-allow-origin=https://*.b.test", `origins:"https://*.b.test"`, IngressDiffers},

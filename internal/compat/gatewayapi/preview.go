@@ -11,8 +11,6 @@ import (
 	"supercluster/internal/base/fault"
 )
 
-const classAnnotation = "kubernetes.io/ingress.class"
-
 // foreignAnnotation matches the annotations of other Ingress controllers than ingress-nginx.
 var foreignAnnotation = regexp.MustCompile(`^(?:[\w-]+\.ingress\.kubernetes\.io|nginx\.(?:org|com)|haproxy\.org|konghq\.com|higress\.io|` +
 	`haproxy-ingress\.github\.io|projectcontour\.io|ingress\.cilium\.io|networking\.gke\.io|k8s\.apisix\.apache\.org)/`)
@@ -68,7 +66,7 @@ func PreviewIngresses(path string, m *Manifests) (*Preview, error) {
 			})
 		}
 		data := o.decoded()
-		child(child(data, "metadata"), "annotations")[classAnnotation] = classes[class]
+		child(data, "spec")["ingressClassName"] = classes[class]
 		in.Objects = append(in.Objects, data)
 	}
 	out := &Preview{}
@@ -113,10 +111,6 @@ func indexIngresses(m *Manifests) (ingresses []*object, objects map[Reference]*o
 
 func hasRules(o *object) bool {
 	return len(o.spec.get("rules").items()) > 0 || o.spec.get("defaultBackend") != nil
-}
-
-func classNamedBy(o *object) string {
-	return o.root.get("metadata", "annotations", classAnnotation).or(o.spec.get("ingressClassName").value())
 }
 
 // defaultClass returns the class that serves the Ingresses without one.

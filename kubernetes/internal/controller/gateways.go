@@ -41,13 +41,20 @@ func (r *reconciler) addGateways(ctx context.Context, m ctrl.Manager) (*gateways
 		return nil, err
 	}
 	g := r.newGateways(live)
-	for kind, object := range map[string]kube.Object{"Namespace": &corev1.Namespace{}, "Service": &corev1.Service{}} {
+	for kind, object := range map[string]kube.Object{
+		"Namespace": &corev1.Namespace{}, "Service": &corev1.Service{}, gateways.EndpointsKind: &discoveryv1.EndpointSlice{},
+	} {
 		informer, err := m.GetCache().GetInformer(ctx, object)
 		if err != nil {
 			return nil, err
 		}
 		changed := func(object any) {
-			if name, err := cache.DeletionHandlingObjectToName(object); err == nil {
+			if gone, ok := object.(cache.DeletedFinalStateUnknown); ok && gone.Obj != nil {
+				object = gone.Obj
+			}
+			if slice, ok := object.(*discoveryv1.EndpointSlice); ok {
+				g.Changed(gatewayapi.Reference{Kind: kind, Namespace: slice.Namespace, Name: slice.Labels[discoveryv1.LabelServiceName]})
+			} else if name, err := cache.DeletionHandlingObjectToName(object); err == nil {
 				g.Changed(gatewayapi.Reference{Kind: kind, Namespace: name.Namespace, Name: name.Name})
 			}
 		}
@@ -55,9 +62,6 @@ func (r *reconciler) addGateways(ctx context.Context, m ctrl.Manager) (*gateways
 		if _, err := informer.AddEventHandler(handler); err != nil {
 			return nil, err
 		}
-	}
-	if _, err := m.GetCache().GetInformer(ctx, &discoveryv1.EndpointSlice{}); err != nil {
-		return nil, err
 	}
 	metrics.Registry.MustRegister(gateways.Metrics()...)
 	return g, m.Add(g)

@@ -45,7 +45,7 @@ type Config struct {
 	Cluster, Owner string
 
 	Live kube.WithWatch
-	// Cache has all Namespaces and Services. Its owner reports their changes to [Controller.Changed].
+	// Cache has all Namespaces, Services and EndpointSlices. Its owner reports their changes to [Controller.Changed].
 	Cache    kube.Reader
 	Region   grpc.ClientConnInterface
 	Registry Registry

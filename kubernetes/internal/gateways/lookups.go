@@ -3,15 +3,20 @@ package gateways
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/compat/gatewayapi"
 )
+
+// EndpointsKind is the kind of a reference to all EndpointSlices of the Service with that name.
+const EndpointsKind = "Endpoints"
 
 // lookups has the objects that the last translation asked for. Only their changes cause another one.
 type lookups struct {
@@ -23,7 +28,9 @@ type lookups struct {
 type lookup struct {
 	object map[string]any
 	// service is the object if it is a Service.
-	service     corev1.Service
+	service corev1.Service
+	// ready is set for endpoints of which one is ready.
+	ready       bool
 	stale, used bool
 }
 
@@ -67,6 +74,13 @@ func (c *Controller) fill(ctx context.Context, r ref, l *lookup) (err error) {
 		cached = &corev1.Namespace{}
 	case "Service":
 		cached = &l.service
+	case EndpointsKind:
+		var list discoveryv1.EndpointSliceList
+		err = c.Cache.List(ctx, &list, kube.InNamespace(r.Namespace), kube.MatchingLabels{discoveryv1.LabelServiceName: r.Name})
+		l.ready = slices.ContainsFunc(list.Items, func(s discoveryv1.EndpointSlice) bool {
+			return slices.ContainsFunc(s.Endpoints, func(e discoveryv1.Endpoint) bool { return e.Conditions.Ready == nil || *e.Conditions.Ready })
+		})
+		return err
 	default:
 		if c.mirror.get(r) == nil {
 			return nil

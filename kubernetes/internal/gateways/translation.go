@@ -127,7 +127,8 @@ func (c *Controller) clusterOf(find func(ref) *lookup) *gatewayapi.Cluster {
 	sum := sha256.Sum256([]byte(c.Owner))
 	return &gatewayapi.Cluster{
 		Controller: Name, Tenant: c.Proxy.Tenant, Suffix: fmt.Sprintf("%x", sum[:3]), Namespace: c.Namespace,
-		Get: func(r ref) map[string]any { return find(r).object },
+		Get:     func(r ref) map[string]any { return find(r).object },
+		Unready: func(r ref) bool { return !find(ref{Kind: EndpointsKind, Namespace: r.Namespace, Name: r.Name}).ready },
 		Backend: func(b gatewayapi.Backend) (string, string) {
 			return c.Registry.Resolve(&find(ref{Kind: "Service", Namespace: b.Namespace, Name: b.Name}).service, b)
 		},
