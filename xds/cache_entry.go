@@ -27,7 +27,7 @@ type encoded struct {
 	own        *encoded          // that listener for the clients that do not fall back; see subscription.stays
 	intentions *intention.Policy // see resources.Resource
 	expires    int64             // see resources.Resource
-	// expand is set instead of the bytes of a sidecar's own resource, which is large and rarely sent twice.
+	// expand is set instead of the bytes of a sidecar's resource that is rarely sent twice, or has most of them in common with others.
 	expand func() *resources.Resource
 }
 
@@ -40,6 +40,14 @@ func encodedOf(r *resources.Resource) *encoded {
 		e.plain = encodedOf(r.Plain)
 	}
 	return e
+}
+
+// expanded returns the version with its bytes.
+func (e *encoded) expanded() *encoded {
+	if e.expand == nil {
+		return e
+	}
+	return encodedOf(e.expand())
 }
 
 // entry is a resource name: what is published under it, and the streams that subscribe to it. It exists as long as it

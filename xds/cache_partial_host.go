@@ -113,7 +113,7 @@ func (h partialHost) built() partialHost {
 	if err == nil && h.fallback != resources.NoFallback {
 		var accepted []byte
 		if h.accepted != nil {
-			accepted = h.accepted.message
+			accepted = h.accepted.expanded().message
 		}
 		r, h.reached, err = resources.FallbackHost(r.Message, accepted, h.fallback)
 	}

@@ -2,6 +2,7 @@ package xds
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,7 @@ import (
 type outboundState struct {
 	tenant string
 	locals *outbound.Locals
+	ports  outbound.Shared
 	groups map[string]*outboundGroup // by namespace
 }
 
@@ -30,7 +32,7 @@ type outboundGroup struct {
 	manager *outbound.Manager // nil if it must be built
 	callers map[outbound.Caller]*addressGroup
 	// shared are the common parts of the callers' listeners, by outbound policy.
-	shared map[string]*resources.Resource
+	shared map[string]*outbound.Common
 	// flushAt is the earliest time for the next update that only adds or removes instances.
 	flushAt time.Time
 	// status is read without the lock of the publisher.
@@ -60,7 +62,9 @@ func (p *publisher) attachOutbound(mesh *ir.Mesh, ks *kindState, c *client) (*au
 // outboundGroupOf returns the group of a namespace. The first sidecar creates it.
 func (p *publisher) outboundGroupOf(b *batch, mesh *ir.Mesh, ks *kindState, in registry.NamespaceKey) (*outboundGroup, error) {
 	if ks.outbound == nil {
-		ks.outbound = &outboundState{tenant: in.Tenant, locals: outbound.NewLocals(p.view, in.Tenant), groups: map[string]*outboundGroup{}}
+		ks.outbound = &outboundState{
+			tenant: in.Tenant, locals: outbound.NewLocals(p.view, in.Tenant), ports: outbound.Shared{}, groups: map[string]*outboundGroup{},
+		}
 	}
 	if g := ks.outbound.groups[in.Namespace]; g != nil {
 		return g, nil
@@ -70,8 +74,9 @@ func (p *publisher) outboundGroupOf(b *batch, mesh *ir.Mesh, ks *kindState, in r
 		return nil, err
 	}
 	g := &outboundGroup{
-		group: group{key: groupKey{outbound.Role, in.Namespace}, hosts: hosts}, in: in, table: outbound.NewTable(in.Namespace, ks.outbound.locals),
-		callers: map[outbound.Caller]*addressGroup{}, shared: map[string]*resources.Resource{},
+		group: group{key: groupKey{outbound.Role, in.Namespace}, hosts: hosts}, in: in,
+		table:   outbound.NewTable(in.Namespace, ks.outbound.locals, ks.outbound.ports),
+		callers: map[outbound.Caller]*addressGroup{}, shared: map[string]*outbound.Common{},
 	}
 	for t := range g.wildcards {
 		g.wildcards[t] = newWildcardSet()
@@ -167,7 +172,13 @@ func (p *publisher) stepDestinations(b *batch, mesh *ir.Mesh, ks *kindState, g *
 	}
 	if len(u.Hosts) > 0 {
 		has := func(cluster string) bool { return ks.clusters[cluster] || g.table.HasCluster(cluster) }
+		first := len(b.puts)
 		p.hosts(b, has, g.hosts, g.wildcards[resources.VirtualHost], u.Hosts, g.table.Host)
+		for n := first; n < len(b.puts); n++ {
+			if put := &b.puts[n]; slices.ContainsFunc(put.host.host.Routes, func(r ir.Route) bool { return r.Foreign }) {
+				put.res = resources.Interned(resources.VirtualHost, put.res) // other namespaces have the same host under another name
+			}
+		}
 	}
 	if reshaped || u.Listener {
 		g.status.Store(g.table.Status())

@@ -45,10 +45,7 @@ func (s *session) encode(sub *subscription, c content) *response {
 		r.data, r.bytes = append(r.data, c.slot.delta), r.bytes+c.slot.delta.Len()
 	}
 	for _, e := range c.entries {
-		res := s.formOf(sub.typ, e)
-		if res.expand != nil {
-			res = encodedOf(res.expand())
-		}
+		res := s.formOf(sub.typ, e).expanded()
 		b := res.delta
 		if !s.delta {
 			b = res.sotw

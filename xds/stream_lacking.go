@@ -204,6 +204,7 @@ func (p piece) eachShaper(s *subscriber, shapers *ir.Shapers, visit func(registr
 			shapers.Inbound(s.client.namespace.Service(s.client.claim.service), visit)
 		} else if grpc && p.host != nil { // of a callTarget
 			shapers.Routes(p.host.host.Routes, visit)
+			shapers.Caller(s.client.namespace, p.host.host.Routes, visit)
 		} else if grpc {
 			shapers.Calls(name, visit)
 		}
@@ -217,6 +218,7 @@ func (p piece) eachShaper(s *subscriber, shapers *ir.Shapers, visit func(registr
 				visit(registry.RefTo(record.KindGateway, g.key.Tenant, g.key.Namespace, g.key.Name))
 			}
 			shapers.Routes(p.host.host.Routes, visit, by...)
+			shapers.Caller(s.client.namespace, p.host.host.Routes, visit)
 		}
 	case resources.Listener:
 		if s.gateway != nil {

@@ -76,7 +76,7 @@ func wafWarnings(p *pb.Waf, targets Targets) []string {
 // ImplicitFilters returns the clusters that look at the requests of the implicit route to a service of the proxy's
 // own namespace, whether they exist or not. Other routes have them in Filters.
 func (r Route) ImplicitFilters() []string {
-	if r.Name != "" || r.Rule != nil || r.From != "" {
+	if r.Name != "" || r.Rule != nil || r.Foreign {
 		return nil
 	}
 	return filterClusters(r.Policies)

@@ -14,22 +14,34 @@ import (
 // Sidecars with a workload identity have hosts for the services of other namespaces whose intentions
 // name their namespace, and for those of Kubernetes pods. Edges, gateways and gRPC clients do not.
 
-// foreignHosts are the services of other namespaces that the sidecars of a namespace call by name.
-type foreignHosts struct {
-	routes   map[registry.ServiceKey][]Route // one for each port
-	clusters map[string]Route                // the same routes, by cluster
-	domains  map[string]string               // the cluster of each host name
-	led      map[string]int                  // number of routes that lead to each cluster
-}
-
 // offer is a service for which other namespaces have hosts.
 type offer struct {
+	invited  []string // the namespaces that its intentions name, sorted
+	everyone bool
+	byDeny   bool     // a deny names a namespace, so the offer depends on the instances
+	pods     bool     // it has pods with sidecars, so every namespace has hosts
+	filters  []string // clusters that its policies name, existing or not
+	domains  []string // its host names in other namespaces
+
+	// namespaces have the hosts, except for the service's own. Offers to all of them share the list. It is sorted.
 	namespaces []string
-	everyone   bool
-	byDeny     bool     // a deny names a namespace, so the offer depends on the instances
-	pods       bool     // it has pods with sidecars, so every namespace has hosts
-	invited    []string // the namespaces that would have hosts without the pods
-	filters    []string // clusters that its policies name, existing or not
+	// common has a route for each port. special replaces it for the namespaces whose policies or intentions change a route.
+	common  []Route
+	special map[string][]Route
+}
+
+// noNamespace stands for a caller's namespace that has no policies. It is not a valid name.
+const noNamespace = "_"
+
+// routesFrom returns the routes that a namespace has to the service k.
+func (o *offer) routesFrom(namespace string, k registry.ServiceKey) []Route {
+	if _, has := slices.BinarySearch(o.namespaces, namespace); !has || namespace == k.Namespace {
+		return nil
+	}
+	if routes, ok := o.special[namespace]; ok {
+		return routes
+	}
+	return o.common
 }
 
 // offerOf returns the other namespaces of the tenant that the intentions of a service name. A deny counts,
@@ -44,22 +56,15 @@ func offerOf(v *registry.View, k registry.ServiceKey) (o offer) {
 		case s.Namespace != "":
 			denies := i.Message.GetAction() == pb.IntentionAction_INTENTION_ACTION_DENY
 			if o.byDeny = o.byDeny || denies; enforced || !denies {
-				o.namespaces = append(o.namespaces, s.Namespace)
+				o.invited = append(o.invited, s.Namespace)
 			}
 		case s.Name.Name == workload.Any && i.Message.GetAction() == pb.IntentionAction_INTENTION_ACTION_ALLOW:
 			o.everyone = true
 		}
 	}
-	slices.Sort(o.namespaces)
-	o.invited, o.pods = o.namespaces, hasPods(v, k)
-	if o.everyone || o.pods {
-		o.namespaces = nil
-		for ns := range v.Namespaces(k.Tenant) {
-			o.namespaces = append(o.namespaces, ns.GetName())
-		}
-		slices.Sort(o.namespaces)
-	}
-	o.namespaces = slices.DeleteFunc(slices.Compact(slices.Clone(o.namespaces)), func(name string) bool { return name == k.Namespace })
+	slices.Sort(o.invited)
+	o.invited = slices.DeleteFunc(slices.Compact(o.invited), func(name string) bool { return name == k.Namespace })
+	o.pods = hasPods(v, k)
 	return o
 }
 
@@ -71,7 +76,19 @@ func hasPods(v *registry.View, k registry.ServiceKey) bool {
 
 // OfferedTo reports whether the sidecars of another namespace have a host for a service.
 func OfferedTo(v *registry.View, k registry.ServiceKey, namespace string) bool {
-	return slices.Contains(offerOf(v, k).namespaces, namespace)
+	o := offerOf(v, k)
+	if o.everyone || o.pods {
+		return namespace != k.Namespace && slices.Contains(namespacesOf(v, k.Tenant), namespace)
+	}
+	return slices.Contains(o.invited, namespace)
+}
+
+func namespacesOf(v *registry.View, tenant string) (sorted []string) {
+	for ns := range v.Namespaces(tenant) {
+		sorted = append(sorted, ns.GetName())
+	}
+	slices.Sort(sorted)
+	return sorted
 }
 
 // offers updates the hosts that a change affects. A change of instances affects only those of a deny or of pods.
@@ -83,6 +100,9 @@ func (s *step) offers(planned []registry.ServiceKey, c registry.Changes) {
 	if len(m.offers) == 0 && !hasSeveralNamespaces(s.view, m.tenant) {
 		m.offersUnread = true
 		return
+	}
+	if c.All || c.Tenancy || m.offersUnread {
+		m.callers = namespacesOf(s.view, m.tenant)
 	}
 	due := m.touchedTargets(s.view, c)
 	if c.All {
@@ -103,8 +123,13 @@ func (s *step) offers(planned []registry.ServiceKey, c registry.Changes) {
 		due = slices.AppendSeq(due, maps.Keys(m.filtered[cluster]))
 	}
 	for t := range c.Targets {
-		if ns := m.namespaces[t.Namespace]; ns != nil && t.Tenant == m.tenant && t.Kind == pb.TargetKind_TARGET_KIND_NAMESPACE {
-			due = slices.AppendSeq(due, maps.Keys(ns.foreign.routes))
+		if t.Tenant != m.tenant || t.Kind != pb.TargetKind_TARGET_KIND_NAMESPACE {
+			continue
+		}
+		for k, o := range m.offers {
+			if len(o.routesFrom(t.Namespace, k)) > 0 {
+				due = append(due, k)
+			}
 		}
 	}
 	if c.Tenancy {
@@ -136,29 +161,63 @@ func (s *step) offer(k registry.ServiceKey) {
 	if len(m.ports[k]) > 0 {
 		now = offerOf(s.view, k)
 	}
+	if now.namespaces = now.invited; now.everyone || now.pods {
+		now.namespaces = m.callers
+	}
+	m.routeOffer(s.view, k, &now, old.common)
 	for _, namespace := range old.namespaces {
 		if _, still := slices.BinarySearch(now.namespaces, namespace); !still {
-			s.setForeign(namespace, k, nil)
+			s.noteForeign(namespace, old.routesFrom(namespace, k), nil)
 		}
 	}
 	for _, namespace := range now.namespaces {
-		routes := m.foreignRoutes(s.view, namespace, k)
-		for n := range routes {
-			routes[n].Uninvited = !now.everyone && !slices.Contains(now.invited, namespace)
-		}
-		s.setForeign(namespace, k, routes)
-		for _, r := range routes {
-			for _, f := range r.Filters {
-				if !slices.Contains(now.filters, f.Target) {
-					now.filters = append(now.filters, f.Target)
-				}
-			}
-		}
+		s.noteForeign(namespace, old.routesFrom(namespace, k), now.routesFrom(namespace, k))
 	}
 	reindex(m.filtered, k, old.filters, now.filters)
+	reindex(m.offeredAt, k, old.domains, now.domains)
 	m.offers[k] = now
 	if len(now.namespaces) == 0 && !now.everyone && !now.byDeny && !now.pods {
 		delete(m.offers, k)
+	}
+}
+
+// routeOffer adds the routes to an offer, and what they imply. It keeps the common routes from before if they are the same,
+// since the hosts that were built from them stay.
+func (m *Mesh) routeOffer(v *registry.View, k registry.ServiceKey, o *offer, before []Route) {
+	if len(o.namespaces) == 0 {
+		return
+	}
+	from := func(namespace string) []Route {
+		routes := m.foreignRoutes(v, namespace, k)
+		for n := range routes {
+			routes[n].Uninvited = !o.everyone && !slices.Contains(o.invited, namespace)
+		}
+		return routes
+	}
+	if o.common = from(noNamespace); slices.EqualFunc(o.common, before, Route.Same) {
+		o.common = before
+	}
+	for _, r := range o.common {
+		o.domains = append(o.domains, m.domainsIn(noNamespace, r.Cluster)...)
+	}
+	for _, namespace := range o.namespaces {
+		if namespace == k.Namespace {
+			continue
+		}
+		routes := from(namespace)
+		if !slices.EqualFunc(routes, o.common, Route.Same) {
+			if o.special == nil {
+				o.special = map[string][]Route{}
+			}
+			o.special[namespace] = routes
+		}
+		for _, r := range routes {
+			for _, f := range r.Filters {
+				if !slices.Contains(o.filters, f.Target) {
+					o.filters = append(o.filters, f.Target)
+				}
+			}
+		}
 	}
 }
 
@@ -170,7 +229,7 @@ func (m *Mesh) foreignRoutes(v *registry.View, from string, k registry.ServiceKe
 		}
 		r := ToCluster(m.clusters[name])
 		unwritten := &pb.Route{Name: k.Name + "." + k.Namespace} // no policy targets a route with a dot
-		r.From = from
+		r.Foreign = true
 		r.Policies = m.attributed(v, targetsOf(registry.NamespaceOf(m.tenant, from), k.Namespace, k.Name, unwritten, nil))
 		m.addFilter(&r, r.Policies)
 		all = append(all, r)
@@ -178,36 +237,42 @@ func (m *Mesh) foreignRoutes(v *registry.View, from string, k registry.ServiceKe
 	return all
 }
 
-// setForeign replaces the routes of a namespace to a service.
-func (s *step) setForeign(namespace string, k registry.ServiceKey, routes []Route) {
-	m := s.mesh
-	f := &m.namespaceOf(namespace).foreign
-	old := f.routes[k]
-	if slices.EqualFunc(old, routes, Route.Same) {
+// noteForeign records that the routes of a namespace to a service were replaced.
+func (s *step) noteForeign(namespace string, old, now []Route) {
+	if slices.EqualFunc(old, now, Route.Same) {
 		return
 	}
-	if f.routes == nil {
-		*f = foreignHosts{routes: map[registry.ServiceKey][]Route{}, clusters: map[string]Route{}, domains: map[string]string{}, led: map[string]int{}}
-	}
-	changed := s.changeOf(namespace).clusters
-	count(f.led, routes, 1, changed)
-	count(f.led, old, -1, changed)
-	for _, r := range old {
-		changed[r.Cluster] = true
-		delete(f.clusters, r.Cluster)
-		for _, host := range m.domainsIn(namespace, r.Cluster) {
-			delete(f.domains, host)
+	ns, changed := s.mesh.namespaceOf(namespace), s.changeOf(namespace).clusters
+	note := func(routes []Route, n int) {
+		for _, r := range routes {
+			changed[r.Cluster] = true
+			count(ns.foreignFilters, []Route{{Filters: r.Filters}}, n, changed)
 		}
 	}
-	for _, r := range routes {
-		changed[r.Cluster], f.clusters[r.Cluster] = true, r
-		for _, host := range m.domainsIn(namespace, r.Cluster) {
-			f.domains[host] = r.Cluster
+	note(now, 1)
+	note(old, -1)
+}
+
+// foreignRoute returns the route of a namespace to a cluster of another one, or nil. Namespaces share the result.
+func (m *Mesh) foreignRoute(namespace, cluster string) []Route {
+	k := m.clusters[cluster].Service
+	o := m.offers[k]
+	routes := o.routesFrom(namespace, k)
+	for n := range routes {
+		if routes[n].Cluster == cluster {
+			return routes[n : n+1 : n+1]
 		}
 	}
-	if f.routes[k] = routes; len(routes) == 0 {
-		delete(f.routes, k)
+	return nil
+}
+
+// routeTo returns the route of a namespace to a cluster that is called by its name, as a list that must not be changed.
+// It returns nil if the sidecars of the namespace have none.
+func (m *Mesh) routeTo(namespace, cluster string) []Route {
+	if c, ok := m.clusters[cluster]; ok && c.Service.Namespace == namespace {
+		return []Route{ToCluster(c)}
 	}
+	return m.foreignRoute(namespace, cluster)
 }
 
 // domainsIn returns the host names under which the sidecars of a namespace would reach a cluster. The
@@ -233,10 +298,13 @@ func (m *Mesh) routeAt(namespace, host string) (Route, bool) {
 	if c, ok := m.clusterAt(namespace, host); ok {
 		return ToCluster(c), true
 	}
-	ns := m.namespaces[namespace]
-	if ns == nil {
-		return Route{}, false
+	for k := range m.offeredAt[host] {
+		o := m.offers[k]
+		for _, r := range o.routesFrom(namespace, k) {
+			if slices.Contains(m.domainsIn(namespace, r.Cluster), host) {
+				return r, true
+			}
+		}
 	}
-	r, ok := ns.foreign.clusters[ns.foreign.domains[host]]
-	return r, ok
+	return Route{}, false
 }

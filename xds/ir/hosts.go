@@ -76,14 +76,10 @@ func (m *Mesh) Host(role Role, namespace, name string) (Host, bool) {
 		return Host{}, false
 	}
 	if cluster, ok := strings.CutPrefix(name, servicePrefix); ok {
-		c, exists := m.clusters[cluster]
-		r := ToCluster(c)
-		if c.Service.Namespace != namespace {
-			r, exists = ns.foreign.clusters[cluster]
-		}
+		routes := m.routeTo(namespace, cluster)
 		free := slices.DeleteFunc(m.domainsIn(namespace, cluster), func(host string) bool { return ns.hosts[host] != nil })
 		// Routes lead to a hashed copy or the cluster of one region, no name of its own does.
-		return Host{Name: name, Domains: free, Routes: []Route{r}}, exists && !strings.Contains(cluster, "@") && len(free) > 0
+		return Host{Name: name, Domains: free, Routes: routes}, routes != nil && !strings.Contains(cluster, "@") && len(free) > 0
 	}
 	own := ns.hosts[name]
 	if own == nil {
@@ -253,19 +249,15 @@ func (m *Mesh) CollectorsOf(namespace string) []string {
 // to the cluster itself. The host is that of the cluster's first name for which the registry has routes. ok is
 // false if those sidecars have no name for the cluster.
 func (m *Mesh) HostByAddress(namespace, cluster string) (h Host, direct Route, ok bool) {
-	ns := m.namespaces[namespace]
-	c, ok := m.clusters[cluster]
-	if !ok || ns == nil || strings.Contains(cluster, "@") {
+	ns, routes := m.namespaces[namespace], m.routeTo(namespace, cluster)
+	if routes == nil || ns == nil || strings.Contains(cluster, "@") {
 		return h, direct, false
-	}
-	if direct = ToCluster(c); c.Service.Namespace != namespace {
-		direct, ok = ns.foreign.clusters[cluster]
 	}
 	for _, name := range m.domainsIn(namespace, cluster) {
 		if ns.hosts[name] != nil {
 			h, _ = m.Host(RoleSidecar, namespace, name)
-			return h, direct, ok
+			return h, routes[0], true
 		}
 	}
-	return Host{Name: servicePrefix + cluster, Routes: []Route{direct}}, direct, ok
+	return Host{Name: servicePrefix + cluster, Routes: routes}, routes[0], true
 }

@@ -194,8 +194,8 @@ type Route struct {
 	Policies      Policies
 	// Figure is what its figures are called if that is not its name, since it is of another namespace than the proxy.
 	Figure string
-	// From is the namespace of the caller, for the implicit route to a service of another namespace.
-	From string
+	// Foreign is set for the implicit route to a service of another namespace.
+	Foreign bool
 	// Uninvited is set if no intention of that service names the namespace of the caller.
 	Uninvited bool
 	// Trusted is TrustedBy for the gateway that serves the route.
@@ -212,8 +212,8 @@ type Route struct {
 
 // Same reports whether two routes are equal.
 func (r Route) Same(o Route) bool {
-	return r.Name == o.Name && r.Prefix == o.Prefix && r.Compare == o.Compare && r.Whole == o.Whole && r.When == o.When && r.From == o.From &&
-		(r.Rule == o.Rule || proto.Equal(r.Rule, o.Rule)) && r.Uninvited == o.Uninvited &&
+	return r.Name == o.Name && r.Prefix == o.Prefix && r.Compare == o.Compare && r.Whole == o.Whole && r.When == o.When &&
+		(r.Rule == o.Rule || proto.Equal(r.Rule, o.Rule)) && r.Foreign == o.Foreign && r.Uninvited == o.Uninvited &&
 		r.Cluster == o.Cluster && r.Target == o.Target && r.Protocol == o.Protocol && r.Tiered == o.Tiered && r.Sidecars == o.Sidecars && r.Backups == o.Backups && r.Mirror == o.Mirror && r.MirrorBlocked == o.MirrorBlocked && slices.Equal(r.Mirrors, o.Mirrors) && slices.EqualFunc(r.Filters, o.Filters, Backend.same) && slices.EqualFunc(r.Backends, o.Backends, Backend.same) && r.Policies.Same(o.Policies)
 }
 

@@ -42,6 +42,10 @@ type Mesh struct {
 	rulesTo map[string]map[registry.RouteKey]struct{}
 	// offers are the services for which the sidecars of other namespaces have hosts.
 	offers map[registry.ServiceKey]offer
+	// offeredAt are the offers that have each host name.
+	offeredAt map[string]map[registry.ServiceKey]struct{}
+	// callers are the namespaces that an offer to all of them reaches, sorted.
+	callers []string
 	// offersUnread is set while the tenant has a single namespace, since finding the offers takes reading every intention.
 	offersUnread bool
 	// filtered are the offers whose policies name each cluster, existing or not.
@@ -75,7 +79,8 @@ type namespace struct {
 	// collectors are the clusters that the telemetry of Envoys without a gateway goes to.
 	collectors []string
 	unmatched  *pb.Transform // see Unmatched
-	foreign    foreignHosts
+	// foreignFilters is the number of routes to other namespaces that have each cluster as a filter.
+	foreignFilters map[string]int
 }
 
 // namespaceOf returns a namespace and creates it if needed.
@@ -83,6 +88,7 @@ func (m *Mesh) namespaceOf(name string) *namespace {
 	ns := m.namespaces[name]
 	if ns == nil {
 		ns = &namespace{services: map[string]struct{}{}, rules: map[string]*rule{}, hosts: map[string]*hostRules{}, led: map[string]int{}}
+		ns.foreignFilters = map[string]int{}
 		m.namespaces[name] = ns
 	}
 	return ns
@@ -115,6 +121,7 @@ func New(tenant, region string, domains ...string) *Mesh {
 		namespaces: map[string]*namespace{},
 		rulesTo:    map[string]map[registry.RouteKey]struct{}{},
 		offers:     map[registry.ServiceKey]offer{},
+		offeredAt:  map[string]map[registry.ServiceKey]struct{}{},
 		filtered:   map[string]map[registry.ServiceKey]struct{}{},
 		pins:       map[registry.ServiceKey]map[pin]int{},
 		regions:    map[uint32]*remoteRegion{},
@@ -268,7 +275,12 @@ func (m *Mesh) Members(role Role, namespace string) []string {
 		}
 	}
 	if role == RoleSidecar {
-		names = slices.AppendSeq(names, maps.Keys(ns.foreign.led))
+		names = slices.AppendSeq(names, maps.Keys(ns.foreignFilters))
+		for k, o := range m.offers {
+			for _, r := range o.routesFrom(namespace, k) {
+				names = append(names, r.Cluster)
+			}
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -280,7 +292,7 @@ func (m *Mesh) IsMember(role Role, namespace, cluster string) bool {
 	if ns == nil {
 		return false
 	}
-	if role == RoleSidecar && ns.foreign.led[cluster] > 0 {
+	if role == RoleSidecar && (ns.foreignFilters[cluster] > 0 || m.foreignRoute(namespace, cluster) != nil) {
 		return true
 	}
 	c, ok := m.clusters[cluster]

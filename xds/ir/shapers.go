@@ -43,9 +43,6 @@ func (s *Shapers) Routes(routes []Route, visit func(registry.Ref), gateway ...re
 	for _, r := range routes {
 		if r.Rule == nil {
 			s.service(r.Target, nil, visit)
-			if r.From != "" {
-				s.policies(namespaceTarget(registry.NamespaceOf(s.tenant, r.From)), nil, visit)
-			}
 			continue
 		}
 		if !s.Of(r.Rule.GetTenant()) {
@@ -55,6 +52,13 @@ func (s *Shapers) Routes(routes []Route, visit func(registry.Ref), gateway ...re
 			continue
 		}
 		s.rule(r.Rule, visit, gateway)
+	}
+}
+
+// Caller visits the policies of a sidecar's namespace if they shape a route to a service of another one.
+func (s *Shapers) Caller(in registry.NamespaceKey, routes []Route, visit func(registry.Ref)) {
+	if slices.ContainsFunc(routes, func(r Route) bool { return r.Foreign }) {
+		s.policies(namespaceTarget(in), nil, visit)
 	}
 }
 

@@ -40,7 +40,11 @@ func (t *Table) HasCluster(name string) bool {
 // endpoints and does not change with them.
 func (t *Table) Cluster(name string) (*resources.Resource, error) {
 	to := t.clusters[name]
-	of := t.ports[to.cluster].cluster
+	return t.ports[to.cluster].clusterNamed(name, to)
+}
+
+func (p *port) buildCluster(name string, to target) (*resources.Resource, error) {
+	of := p.cluster
 	c := ir.Cluster{Name: name, Protocol: of.Protocol, Private: of.Private, HTTP: of.HTTP}
 	if to.way == mutual {
 		c.Peer, c.Sidecars = of.Peer, true

@@ -13,6 +13,7 @@ import (
 	originalv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/original_dst/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	earlyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
+	"github.com/klauspost/compress/s2"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -75,8 +76,35 @@ func managerOf(namespace string, usual *resources.Resource) (*Manager, error) {
 // Equal reports whether two managers have the same configuration.
 func (m *Manager) Equal(o *Manager) bool { return proto.Equal(m.chain, o.chain) }
 
-// Listener builds what the listeners of all callers with a policy share. Caller.Listener completes it.
-func (t *Table) Listener(m *Manager, policy addressing.Outbound) (*resources.Resource, error) {
+// Common is what the listeners of all callers with a policy share. Caller.Listener completes it.
+type Common struct {
+	version uint64
+	// packed is the compressed message. Each namespace has its own, which repeats the same type URLs for every service.
+	packed  []byte
+	size    int
+	missing resources.Features
+	plain   *Common // see resources.Resource.Plain
+}
+
+func commonOf(l *listenerv3.Listener) (*Common, error) {
+	r, err := resources.Encode(resources.Listener, string(Role), l)
+	if err != nil {
+		return nil, err
+	}
+	return &Common{version: r.Version, packed: slices.Clone(s2.Encode(nil, r.Message)), size: len(r.Message)}, nil
+}
+
+// after returns the message behind a prefix.
+func (c *Common) after(prefix []byte) []byte {
+	message := make([]byte, len(prefix)+c.size)
+	if _, err := s2.Decode(message[copy(message, prefix):], c.packed); err != nil {
+		panic(err) // commonOf has encoded it
+	}
+	return message
+}
+
+// Listener builds the common part of the listeners with a policy.
+func (t *Table) Listener(m *Manager, policy addressing.Outbound) (*Common, error) {
 	var c chains
 	l := resources.TCPListener("", listen4, corev3.TrafficDirection_OUTBOUND)
 	l.FilterChainMatcher = c.match(t, policy)
@@ -88,13 +116,13 @@ func (t *Table) Listener(m *Manager, policy addressing.Outbound) (*resources.Res
 		Name: "envoy.filters.listener.original_dst", ConfigType: &listenerv3.ListenerFilter_TypedConfig{TypedConfig: original},
 	}}
 	l.FilterChains = slices.Insert(c.list, 0, m.chain)
-	r, err := resources.Encode(resources.Listener, string(Role), l)
+	r, err := commonOf(l)
 	if err != nil {
 		return nil, err
 	}
-	if r.Missing = m.missing; m.plain != nil {
+	if r.missing = m.missing; m.plain != nil {
 		l.FilterChains[0] = m.plain.chain
-		r.Plain, err = resources.Encode(resources.Listener, string(Role), l)
+		r.plain, err = commonOf(l)
 	}
 	return r, err
 }
@@ -122,11 +150,11 @@ func (c Caller) ListenerName() string {
 //
 // Everything but logs and traces counts as protection: a sidecar that kept an earlier version would let the
 // connections to new addresses pass through.
-func (c Caller) Listener(shared *resources.Resource) *resources.Resource {
+func (c Caller) Listener(shared *Common) *resources.Resource {
 	if shared == nil {
 		return nil
 	}
-	name, marks := c.ListenerName(), resources.Marks{Security: cmp.Or(shared.Plain, shared).Version | 1}
+	name, marks := c.ListenerName(), resources.Marks{Security: cmp.Or(shared.plain, shared).version | 1}
 	own := &listenerv3.Listener{Name: name}
 	if c.IPv6 {
 		own.AdditionalAddresses = []*listenerv3.AdditionalAddress{{Address: resources.SocketAddress(listen6)}}
@@ -134,9 +162,9 @@ func (c Caller) Listener(shared *resources.Resource) *resources.Resource {
 	}
 	head := []byte(envoyconf.Deterministic(own))
 	return &resources.Resource{
-		Name: name, Version: shared.Version, Marks: marks, Missing: shared.Missing, Plain: c.Listener(shared.Plain),
+		Name: name, Version: shared.version, Marks: marks, Missing: shared.missing, Plain: c.Listener(shared.plain),
 		Expand: func() *resources.Resource {
-			return resources.Rewrap(resources.Listener, name, shared.Version, marks, slices.Concat(head, shared.Message))
+			return resources.Rewrap(resources.Listener, name, shared.version, marks, shared.after(head))
 		},
 	}
 }

@@ -52,6 +52,8 @@ type port struct {
 	// http and instanceHTTP say whether calls to the service's and to the instances' addresses are parsed as HTTP.
 	http, instanceHTTP bool
 	virtual, instances []claim
+	// templates are the clusters that have been built. Nothing else changes, since tables share ports.
+	templates map[target]clusterTemplate
 }
 
 // readPort returns nil if the sidecars of the namespace cannot call the cluster by its name.
@@ -77,7 +79,7 @@ func readPort(v *registry.View, m *ir.Mesh, namespace, cluster string) *port {
 }
 
 // foreign reports whether the service is in another namespace than its callers.
-func (p *port) foreign() bool { return p.direct.From != "" }
+func (p *port) foreign() bool { return p.direct.Foreign }
 
 // closed reports whether the policies admit no connection that is not parsed as HTTP.
 func (p *port) closed() bool { return p.forwarding.Restricted && len(p.forwarding.Clients) == 0 }

@@ -16,6 +16,7 @@ import (
 type Table struct {
 	namespace string
 	locals    *Locals
+	shared    Shared
 	// ports are by the name of their cluster.
 	ports     map[string]*port
 	frontends []claim
@@ -29,9 +30,9 @@ type Table struct {
 	stale bool
 }
 
-// NewTable returns an empty table. The caller keeps locals up to date.
-func NewTable(namespace string, locals *Locals) *Table {
-	return &Table{namespace: namespace, locals: locals, ports: map[string]*port{}}
+// NewTable returns an empty table. The caller keeps locals up to date. The tables of a tenant have the same locals and shared.
+func NewTable(namespace string, locals *Locals, shared Shared) *Table {
+	return &Table{namespace: namespace, locals: locals, shared: shared, ports: map[string]*port{}}
 }
 
 // Stale reports whether changes of instances wait for a step with Change.Flush.
@@ -70,9 +71,12 @@ func (t *Table) Step(v *registry.View, m *ir.Mesh, c Change) (u Update) {
 	u.Listener = c.All || c.Flush
 	t.stale = t.stale || slices.ContainsFunc(c.Locals, func(a netip.Addr) bool { return t.remote[a] })
 	for cluster, changed := range touched {
-		before, now := t.ports[cluster], readPort(v, m, t.namespace, cluster)
+		before, now := t.ports[cluster], t.shared.intern(readPort(v, m, t.namespace, cluster))
 		if t.ports[cluster] = now; now == nil {
 			delete(t.ports, cluster)
+		}
+		if _, exists := m.Cluster(cluster); !exists {
+			delete(t.shared, cluster)
 		}
 		reshaped = reshaped || changed
 		u.Listener = u.Listener || before != now && !before.listensLike(now)
@@ -135,9 +139,12 @@ func (t *Table) readAddresses(v *registry.View, frontends []addressing.Destinati
 		}
 	}
 	changed, t.frontends = !slices.Equal(t.frontends, claims), claims
-	for _, p := range t.ports {
-		claims = virtualClaims(v, p.cluster)
-		changed, p.virtual = changed || !slices.Equal(p.virtual, claims), claims
+	for cluster, p := range t.ports {
+		if claims = virtualClaims(v, p.cluster); !slices.Equal(p.virtual, claims) {
+			moved := *p
+			moved.virtual = claims
+			changed, t.ports[cluster] = true, t.shared.intern(&moved)
+		}
 	}
 	return changed
 }
