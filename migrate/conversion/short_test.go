@@ -35,7 +35,9 @@ func TestFiles_WritesTheShortFormOnlyIfItMeansTheSame(t *testing.T) {
 		}
 		var text []byte
 		for _, f := range files {
-			text = append(text, f.Data...)
+			if !strings.HasPrefix(string(f.Data), "# Unused:") {
+				text = append(text, f.Data...)
+			}
 		}
 		return string(text)
 	}

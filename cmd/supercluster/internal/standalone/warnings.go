@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/region/record"
@@ -43,7 +45,8 @@ func warnings(v *registry.View, docs []resource.Document, p Proxy) []string {
 				found = append(found, fmt.Sprintf("this proxy does not serve namespace %q: use --namespace, or a gateway with `serves`", in.Namespace))
 			}
 		case *pb.Service:
-			if !used[serviceTarget(in, "", d.Name)] && targets(v, in)("", d.Name).Instances == 0 {
+			bare := proto.Equal(m, &pb.Service{Tenant: m.GetTenant(), Namespace: m.GetNamespace(), Name: m.GetName()})
+			if !bare && !used[serviceTarget(in, "", d.Name)] && targets(v, in)("", d.Name).Instances == 0 {
 				found = append(found, "no route uses it and it has no instances, so its settings have no effect: "+
 					"if it belongs to a route with `to`, give it the name of that route")
 			}
