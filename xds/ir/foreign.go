@@ -161,7 +161,8 @@ func (s *step) offer(k registry.ServiceKey) {
 	if len(m.ports[k]) > 0 {
 		now = offerOf(s.view, k)
 	}
-	if now.namespaces = now.invited; now.everyone || now.pods {
+	now.namespaces = now.invited
+	if now.everyone || now.pods {
 		now.namespaces = m.callers
 	}
 	m.routeOffer(s.view, k, &now, old.common)
@@ -298,7 +299,7 @@ func (m *Mesh) routeAt(namespace, host string) (Route, bool) {
 	if c, ok := m.clusterAt(namespace, host); ok {
 		return ToCluster(c), true
 	}
-	for k := range m.offeredAt[host] {
+	for _, k := range slices.SortedFunc(maps.Keys(m.offeredAt[host]), registry.ServiceKey.Compare) {
 		o := m.offers[k]
 		for _, r := range o.routesFrom(namespace, k) {
 			if slices.Contains(m.domainsIn(namespace, r.Cluster), host) {

@@ -120,7 +120,8 @@ func (t *Table) Listener(m *Manager, policy addressing.Outbound) (*Common, error
 	if err != nil {
 		return nil, err
 	}
-	if r.missing = m.missing; m.plain != nil {
+	r.missing = m.missing
+	if m.plain != nil {
 		l.FilterChains[0] = m.plain.chain
 		r.plain, err = commonOf(l)
 	}

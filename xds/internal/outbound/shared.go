@@ -50,7 +50,8 @@ func (p *port) clusterNamed(name string, to target) (*resources.Resource, error)
 		if t.message, err = resources.NewTemplate(resources.Cluster, sample, []string{namePlaceholder}); err != nil {
 			return p.buildCluster(name, to) // a setting contains the placeholder
 		}
-		if t.secrets = sample.Secrets; p.templates == nil {
+		t.secrets = sample.Secrets
+		if p.templates == nil {
 			p.templates = map[target]clusterTemplate{}
 		}
 		p.templates[to] = t
