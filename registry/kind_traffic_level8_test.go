@@ -25,6 +25,7 @@ func TestLevel8_AccessPolicies(t *testing.T) {
 	for text, closedForOlder := range map[string]bool{
 		`at_destination: true basic {}`: false, `consumer_namespace: "shop" api_key {}`: true, `basic {user_set: "a"}`: true,
 		`external {service: "gate" namespace: "shop" path: "/" send_all: true}`: true,
+		`external {service: "gate" path: "/" drop_credentials: true}`: false,
 		`external {origin: "https://sso.example" path: "/" on_error: ON_ERROR_ALLOW}`: true,
 	} {
 		m, op, err := put(forService + text)
@@ -41,6 +42,7 @@ func TestLevel8_AccessPolicies(t *testing.T) {
 	for _, text := range []string{
 		`target {kind: TARGET_KIND_NAMESPACE} at_destination: true basic {}`, forService + `consumer_namespace: "shop" allow {}`,
 		forService + `consumer_namespace: "a.b" basic {}`, forService + `basic {user_set: "a:b"}`,
+		forService + `external {service: "gate" drop_credentials: true}`,
 	} {
 		if _, _, err := put(text); !fault.Is(err, fault.Invalid) {
 			t.Errorf("%s: got %v", text, err)

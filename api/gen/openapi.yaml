@@ -10514,6 +10514,12 @@ components:
                         The namespace of the service. Requires feature level 8, and the permission to discover the service.
                          Default: the policy's namespace.
                          Limit: a DNS label of at most 63 characters.
+                drop_credentials:
+                    type: boolean
+                    description: |-
+                        Removes the client's `authorization` and `cookie` after the check if `take` lists them, even if the
+                         response has none. Requires `path` and feature level 8.
+                         Default: `false`.
             description: A service that allows or denies each request based on its headers.
         FailoverPolicy:
             type: object

@@ -118,6 +118,7 @@ func Level8Fields(m proto.Message) (all []string) {
 		note(m.GetBasic().GetUserSet() != "", "basic.user_set")
 		note(m.GetExternal().GetNamespace() != "", "external.namespace")
 		note(m.GetExternal().GetOrigin() != "", "external.origin")
+		note(m.GetExternal().GetDropCredentials(), "external.drop_credentials")
 	case *pb.Transform:
 		note(policy.HasPageSources(m), "error_pages.from")
 		note(m.BufferResponses != nil, "buffer_responses")

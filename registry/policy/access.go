@@ -231,6 +231,9 @@ func normalHTTPCheck(field string, x *pb.ExternalAuthorization) error {
 	if x.GetPath() == "" && hasHTTPCheckSettings(x) {
 		return fault.Field(field+".path", "is required with accept_2xx, login_url, send_all and headers").WithHint("a gRPC service receives all headers and chooses the response itself")
 	}
+	if x.GetPath() == "" && x.GetDropCredentials() {
+		return fault.Field(field+".path", "is required with drop_credentials").WithHint("a gRPC service can remove headers itself")
+	}
 	var headers map[string]string
 	if len(x.GetHeaders()) > 0 {
 		headers = map[string]string{}

@@ -69,6 +69,7 @@ var onBothEngines = []func(*testing.T){
 	TestEnvoy_IngressCanariesAndSnippets,
 	TestEnvoy_IngressTraffic,
 	TestEnvoy_IngressWellKnownPaths,
+	TestEnvoy_IngressEncodedPaths,
 	TestEnvoy_IngressPreflights,
 	TestEnvoy_IngressSessionCookies,
 

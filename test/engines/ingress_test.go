@@ -144,6 +144,7 @@ func TestEnvoy_IngressAuthentication(t *testing.T) {
 		"allowlist-source-range=127.0.0.2")
 	g.ingress("snippet/ web", append(basic, "satisfy=any",
 		"configuration-snippet=allow 127.0.0.2; deny all; proxy_set_header X-User fixed;")...)
+	g.ingress("token/ web", "auth-url=http://gate.sso.svc/", "auth-response-headers=Remote-User,Authorization,Cookie")
 	g.ingress("down/ web", "auth-url=http://down.sso.svc/")
 	// The name resolves to the loopback interface, where this server would admit everyone.
 	var reached atomic.Bool
@@ -184,6 +185,11 @@ func TestEnvoy_IngressAuthentication(t *testing.T) {
 		},
 		exchange{request: "authelia/", headers: list(ann, "remote_groups: admins"), shown: list("saw-remote_groups"), want: "200 web []"},
 		exchange{request: "authelia/", headers: list("cookie: session=bob"), want: "403"},
+		exchange{request: "authelia/", headers: list(ann, "authorization: own"), shown: list("saw-authorization"), want: "200 web [own]"},
+		exchange{
+			request: "token/", headers: list(ann, "authorization: own"), shown: list("saw-remote-user", "saw-authorization", "saw-cookie"),
+			want: "200 web [ann] [] []",
+		},
 		exchange{
 			request: "oauth/a", headers: list(ann), shown: list("saw-x-check"),
 			want: "200 web [GET oauth.test/oauth2/auth GET http://oauth.test/a 127.0.0.1]",

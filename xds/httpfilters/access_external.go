@@ -26,7 +26,8 @@ func externalFilters(x *pb.ExternalAuthorization, cluster string, n int) []proto
 	// If a check has the content type of gRPC, Envoy reports its failure with status 200, which ext_authz
 	// takes for an approval.
 	mayLookLikeGRPC := x.GetPath() != "" && (slices.Contains(x.GetSend(), "content-type") || x.GetHeaders()["content-type"] != "")
-	if !x.GetAccept_2Xx() && !policy.IsSubrequest(x) && x.GetLoginUrl() == "" && !mayLookLikeGRPC && x.GetOrigin() == "" {
+	if !x.GetAccept_2Xx() && !policy.IsSubrequest(x) && x.GetLoginUrl() == "" && !mayLookLikeGRPC && x.GetOrigin() == "" &&
+		!x.GetDropCredentials() {
 		return []proto.Message{authorizing(x, cluster)}
 	}
 	// With an origin there is no cluster, so the script responds with 503.
@@ -46,6 +47,9 @@ func externalFilters(x *pb.ExternalAuthorization, cluster string, n int) []proto
 		envoyconf.EnvoyName(cluster), x.GetPath(), x.GetTimeout().AsDuration().Milliseconds(), x.GetAccept_2Xx(), x.GetOnError() == pb.OnError_ON_ERROR_ALLOW,
 		x.GetLoginUrl() != "", login, maxRefusal, "supercluster.external-"+strconv.Itoa(n),
 		luaList(append(sentHeaders(x), "authorization")), luaList(x.GetTake()), strings.Join(extra, ", "), x.GetSendAll(), policy.IsSubrequest(x))
+	if x.GetDropCredentials() {
+		settings += "settings.drop_credentials = true\n"
+	}
 	script := scriptFilter(settings + externalScript)
 	script.SharedVmId = "external" // or each entry of each route would have an interpreter for each thread
 	return []proto.Message{&headersv3.HeaderMutation{Mutations: evaluate}, script}

@@ -85,6 +85,9 @@ local function ask(handle)
   headers:remove(settings.login)
   local options = {timeout_ms = settings.timeout, return_duplicate_headers = true, send_xff = false}
   local response, body = handle:httpCall(settings.cluster, check_headers(headers), nil, options)
+  if settings.drop_credentials then
+    for _, name in ipairs(settings.take) do handle:headers():remove(name) end
+  end
   local code = response["grpc-status"]
   if response[":status"] == "200" and code and code ~= "0" then
     response, body = {[":status"] = grpc_statuses[code] or "403"}, nil

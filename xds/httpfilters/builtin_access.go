@@ -76,7 +76,10 @@ func builtinAccessRules(rules []*pb.AccessRule, id identity) (all []*pb.BuiltinA
 }
 
 func builtinExternal(x *pb.ExternalAuthorization, cluster string, untrusted []string) *pb.BuiltinExternalAuthorization {
-	_, forged := takenHeaders(x)
+	credentials, forged := takenHeaders(x)
+	if x.GetDropCredentials() { // a proxy that does not know the field removes them before the check
+		forged = append(forged, credentials...)
+	}
 	settings := proto.CloneOf(x)
 	settings.Send, settings.LoginUrl = append(sentHeaders(x), "authorization"), ir.LocationTemplate(x.GetLoginUrl())
 	return &pb.BuiltinExternalAuthorization{Settings: settings, Cluster: envoyconf.EnvoyName(cluster), Remove: append(forged, untrusted...)}

@@ -179,7 +179,7 @@ var builtinFields = map[protoreflect.Name]string{
 	"ApiKey":                "header",
 	"BasicAuth":             "realm user_set",
 	"Login":                 "issuer client_id scopes callback logout session",
-	"ExternalAuthorization": "service port path send take timeout on_error accept_2xx login_url headers send_all origin namespace",
+	"ExternalAuthorization": "service port path send take timeout on_error accept_2xx login_url headers send_all origin namespace drop_credentials",
 	"AccessRule":            "methods paths claims clients consumers plans",
 
 	"Limit":           "rates scope cost on_error timeout connections bandwidth tenants status",

@@ -228,6 +228,12 @@ spec:
                         instead of only 200. Requires `path`. Default: `false`.'
                       nullable: true
                       type: boolean
+                    drop_credentials:
+                      description: 'Removes the client''s `authorization` and `cookie`
+                        after the check if `take` lists them, even if the response
+                        has none. Requires `path` and feature level 8. Default: `false`.'
+                      nullable: true
+                      type: boolean
                     headers:
                       additionalProperties:
                         type: string

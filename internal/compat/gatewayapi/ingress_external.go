@@ -55,6 +55,9 @@ func (a *annotations) readExternal() {
 			"x-forwarded-for": "${client_ip}", "x-auth-request-redirect": "${uri}",
 		},
 	}
+	x.DropCredentials = slices.ContainsFunc(x.GetTake(), func(name string) bool {
+		return strings.EqualFold(name, "authorization") || strings.EqualFold(name, "cookie")
+	})
 	own := map[string]string{}
 	a.readCheckHeaders(own)
 	maps.Copy(x.Headers, own)

@@ -52,6 +52,7 @@ func TestController(t *testing.T) {
 		"gateway-unlisted": withGateways(testUnlistedPolicies), "gateway-unwritten": withGateways(testUnwrittenPolicy),
 		"gateway-consumers": withGateways(testConsumers), "gateway-renewal": withGateways(testBadRenewal),
 		"ingress-self-signed": withGateways(testSelfSigned), "external-names": testExternalNames,
+		"ingress-canary": withGateways(testUnreadyCanary),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -183,6 +183,9 @@ func (f *gatewayFixture) start() {
 		if o.GetKind() == "Service" {
 			g.Changed(gatewayapi.Reference{Kind: "Service", Namespace: o.GetNamespace(), Name: o.GetName()})
 		}
+		if o.GetKind() == "EndpointSlice" { // it is named like its Service
+			g.Changed(gatewayapi.Reference{Kind: gateways.EndpointsKind, Namespace: o.GetNamespace(), Name: o.GetName()})
+		}
 	}
 	f.stop = func() {
 		cancel()

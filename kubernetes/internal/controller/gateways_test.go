@@ -340,6 +340,32 @@ func testIngress(f *gatewayFixture) {
 	f.expectField(service, "{.kind}", "absent")
 }
 
+func testUnreadyCanary(f *gatewayFixture) {
+	const spec = "spec: {ingressClassName: public, defaultBackend: {service: {name: %s, port: {number: 80}}}}"
+	f.gateway("shop")
+	f.apply("Service/shop/next", "spec: {ports: [{port: 80, protocol: TCP}]}")
+	f.apply("IngressClass//public", "spec: {controller: "+gateways.Name+"}")
+	f.apply("Ingress/shop/a", fmt.Sprintf(spec, "web"))
+	f.apply("Ingress/shop/b", "{metadata: {annotations: {nginx.ingress.kubernetes.io/canary: 'true', "+
+		"nginx.ingress.kubernetes.io/canary-weight: '25'}}, "+fmt.Sprintf(spec, "next")+"}")
+	f.start()
+	services := func() (all string) {
+		for _, d := range f.documents("route", "mesh") {
+			for _, b := range d.GetRoute().GetBackends() {
+				all += b.GetService() + " "
+			}
+		}
+		return all
+	}
+	f.eventually("web ", services)
+	const slice = "{metadata: {labels: {kubernetes.io/service-name: next}}, addressType: IPv4, ports: [{port: 8080}], " +
+		"endpoints: [{addresses: [127.0.1.2], conditions: {ready: %t}}]}"
+	f.apply("EndpointSlice/shop/next", fmt.Sprintf(slice, true))
+	f.eventually("web next ", services)
+	f.apply("EndpointSlice/shop/next", fmt.Sprintf(slice, false))
+	f.eventually("web ", services)
+}
+
 // require asks for ports of Services in shop.
 func (f *fixture) require(complete bool, backends ...gatewayapi.Backend) {
 	if f.demands == nil {

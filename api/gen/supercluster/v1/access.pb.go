@@ -727,9 +727,13 @@ type ExternalAuthorization struct {
 	// The namespace of the service. Requires feature level 8, and the permission to discover the service.
 	// Default: the policy's namespace.
 	// Limit: a DNS label of at most 63 characters.
-	Namespace     string `protobuf:"bytes,12,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Namespace string `protobuf:"bytes,12,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Removes the client's `authorization` and `cookie` after the check if `take` lists them, even if the
+	// response has none. Requires `path` and feature level 8.
+	// Default: `false`.
+	DropCredentials bool `protobuf:"varint,13,opt,name=drop_credentials,json=dropCredentials,proto3" json:"drop_credentials,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ExternalAuthorization) Reset() {
@@ -851,6 +855,13 @@ func (x *ExternalAuthorization) GetNamespace() string {
 		return x.Namespace
 	}
 	return ""
+}
+
+func (x *ExternalAuthorization) GetDropCredentials() bool {
+	if x != nil {
+		return x.DropCredentials
+	}
+	return false
 }
 
 // An authorization rule. A request matches the rule if it meets all of its conditions.
@@ -1135,7 +1146,7 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\x06scopes\x18\x03 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\x01R\x06scopes\x12$\n" +
 	"\bcallback\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\bcallback\x12 \n" +
 	"\x06logout\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x06logout\x123\n" +
-	"\asession\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\asession\"\xec\x04\n" +
+	"\asession\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\asession\"\x97\x05\n" +
 	"\x15ExternalAuthorization\x12!\n" +
 	"\aservice\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\aservice\x12\x1b\n" +
 	"\x04port\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12\x1c\n" +
@@ -1151,7 +1162,8 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	" \x03(\v23.supercluster.v1.ExternalAuthorization.HeadersEntryB\b\xbaH\x05\x9a\x01\x02\x10 R\aheaders\x12\x19\n" +
 	"\bsend_all\x18\v \x01(\bR\asendAll\x12 \n" +
 	"\x06origin\x18\x14 \x01(\tB\b\xbaH\x05r\x03\x18\xac\x02R\x06origin\x12%\n" +
-	"\tnamespace\x18\f \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x1a:\n" +
+	"\tnamespace\x18\f \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12)\n" +
+	"\x10drop_credentials\x18\r \x01(\bR\x0fdropCredentials\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xeb\x02\n" +

@@ -41,6 +41,9 @@ type headerTemplate struct {
 
 func compileExternal(m *pb.BuiltinExternalAuthorization, s services) (x *external, err error) {
 	x = &external{ExternalAuthorization: m.GetSettings(), services: s, cluster: m.GetCluster(), remove: m.GetRemove()}
+	if x.GetDropCredentials() { // the check needs them
+		x.remove = slices.DeleteFunc(slices.Clone(x.remove), func(name string) bool { return name == "authorization" || name == "cookie" })
+	}
 	names := slices.Sorted(maps.Keys(x.GetHeaders()))
 	x.withheld = slices.Concat(names, x.GetSend(), x.GetTake(), []string{"expect", "te", "keep-alive", "transfer-encoding", "content-length"})
 	for _, name := range names {

@@ -24,6 +24,9 @@ func (x *external) askHTTP(r *message.Request) (decision, error) {
 		return x.unavailable(r, errCheckHost), nil
 	}
 	a, err := x.send(r.Context(), check)
+	if x.GetDropCredentials() {
+		removeFromRequest(r, x.GetTake())
+	}
 	if code, ok := a.header.Lookup("grpc-status"); ok && a.status == http.StatusOK && code != "0" {
 		a = answer{status: cmp.Or(grpcStatuses[code], http.StatusForbidden)}
 	}
