@@ -173,14 +173,15 @@ var builtinFields = map[protoreflect.Name]string{
 	"Logged":    "status slower percent",
 	"Tracing":   "service port percent",
 
-	"Access":                "jwt allow deny api_key basic login external literal_paths at_destination consumer_namespace",
-	"Jwt":                   "issuer audiences jwks keys header clock_skew",
-	"KeyService":            "service port path keep host url",
-	"ApiKey":                "header",
-	"BasicAuth":             "realm user_set",
-	"Login":                 "issuer client_id scopes callback logout session",
-	"ExternalAuthorization": "service port path send take timeout on_error accept_2xx login_url headers send_all origin namespace drop_credentials",
-	"AccessRule":            "methods paths claims clients consumers plans",
+	"Access":     "jwt allow deny api_key basic login external literal_paths at_destination consumer_namespace",
+	"Jwt":        "issuer audiences jwks keys header clock_skew",
+	"KeyService": "service port path keep host url",
+	"ApiKey":     "header",
+	"BasicAuth":  "realm user_set",
+	"Login":      "issuer client_id scopes callback logout session",
+	"ExternalAuthorization": "service port path send take timeout on_error accept_2xx login_url headers send_all origin namespace " +
+		"drop_credentials",
+	"AccessRule": "methods paths claims clients consumers plans",
 
 	"Limit":           "rates scope cost on_error timeout connections bandwidth tenants status",
 	"Rate":            "requests per burst key plans delay",
