@@ -81,7 +81,7 @@ func normalAddress(out *pb.Instance) error {
 		return fault.Field("instance.address", "%s is a host name, but an instance with `sidecar_port` or `proxyless` needs an IP address", valid.Quote(address))
 	}
 	if out.GetPort() == 0 && mayLackPort(out) {
-		if out.GetSidecarPort() != 0 || out.GetProxyless() {
+		if out.GetSidecarPort() != 0 && !hasOnlyNamedPorts(out) || out.GetProxyless() {
 			return fault.Field("instance.port", "is required with `sidecar_port` and `proxyless`")
 		}
 	} else if err := valid.Port("instance.port", out.GetPort()); err != nil {
@@ -125,7 +125,12 @@ func checkSocketProbes(in *pb.Instance, w Write) error {
 
 // mayLackPort reports whether an instance is from the Consul API or a discovery provider, where ports are optional.
 func mayLackPort(in *pb.Instance) bool {
-	return in.GetConsul() != nil || in.GetConsulNode() != nil || in.GetOrigin() != nil
+	return in.GetConsul() != nil || in.GetConsulNode() != nil || in.GetOrigin() != nil || hasOnlyNamedPorts(in)
+}
+
+// hasOnlyNamedPorts reports whether an instance is a Kubernetes pod that lacks the default port of its Service, but has others.
+func hasOnlyNamedPorts(in *pb.Instance) bool {
+	return in.GetPort() == 0 && len(in.GetPorts()) > 0 && in.GetMetadata()[ControllerMetadata] != ""
 }
 
 // normalPlace checks zone, weight and labels.
@@ -248,6 +253,8 @@ func instanceLevel(in *pb.Instance) uint32 {
 	longTags := len(in.GetTags()) > maxShortTags || slices.ContainsFunc(in.GetTags(), func(tag string) bool { return len(tag) > maxShortTag })
 	switch {
 	case in.GetIdentity() != "": // older nodes would not apply the service's intentions
+		return record.LevelSurvival
+	case hasOnlyNamedPorts(in): // older nodes require a default port
 		return record.LevelSurvival
 	case in.GetSidecarPort() != 0 || in.GetProxyless(): // older nodes would send proxies around the sidecar
 		return record.LevelHardened

@@ -12,36 +12,49 @@ import (
 
 // ForSidecar returns the policy of a sidecar that runs as a service, and also serves instances of other services.
 // own is the result of For for the service that it runs as, which applies to every port. If the pod has left
-// that service, its intentions apply only to the ports that no other service has.
+// that service, its intentions apply only to the ports that no other service has. If it has only borrowed the name of
+// that service, they do not apply to the ports that only other services have.
 func ForSidecar(v *registry.View, trust *workload.Trust, own Policy, others []*registry.InstanceView) Policy {
-	sharing, base := map[uint16][]Policy{}, own
+	sharing, foreign := map[uint16][]Policy{}, map[uint16]bool{}
 	left := !slices.ContainsFunc(others, func(i *registry.InstanceView) bool {
 		return i.Instance.GetMetadata()[registry.DeselectedMetadata] != registry.IdentityOf(i.Instance)
 	})
-	if left {
-		base.Rules = nil // the other policies have the rules for the whole namespace too
-	}
 	for _, i := range others {
 		s, ok := v.Service(i.Key.Service)
 		if !ok {
 			continue
 		}
 		p := For(v, trust, s.Key)
-		if !left && len(p.Rules) == 0 && !forService(p.ModeFrom) && !forService(p.DefaultFrom) {
-			continue
-		}
+		adds := len(p.Rules) > 0 || forService(p.ModeFrom) || forService(p.DefaultFrom)
 		for _, number := range registry.PortNumbers(s, i) {
-			sharing[number] = append(sharing[number], p)
+			if foreign[number] = left || len(own.Rules) > 0 && lenderLacks(v, i, number); adds || foreign[number] {
+				sharing[number] = append(sharing[number], p)
+			}
 		}
 	}
 	ports := make(map[uint16]Policy, len(sharing))
 	for _, number := range slices.Sorted(maps.Keys(sharing)) {
+		base := own
+		if foreign[number] {
+			base.Rules = nil // the other policies have the rules for the whole namespace too
+		}
 		ports[number] = base.sharedWith(sharing[number])
 	}
 	if len(ports) > 0 {
 		own.Ports = ports
 	}
 	return own
+}
+
+// lenderLacks reports whether an instance is a stand-in, and has a port that it lacks in the service that it runs as.
+func lenderLacks(v *registry.View, i *registry.InstanceView, number uint16) bool {
+	identity := registry.IdentityOf(i.Instance)
+	lender, ok := v.Service(i.Key.Service.In().Service(identity))
+	if !ok || i.Instance.GetMetadata()[StandInMetadata] != identity {
+		return false
+	}
+	own, ok := lender.InstanceIn(i.Key.Scope, i.Key.ID)
+	return ok && !slices.Contains(registry.PortNumbers(lender, own), number)
 }
 
 // OnPort returns the policy of a port of the application.

@@ -2,8 +2,10 @@ package intention
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/workload"
 )
@@ -15,7 +17,7 @@ const StandInMetadata = "supercluster.io/stand-in"
 // rankStandIn precedes the allows of a whole namespace, because a deny wins a tie, but no intention that names the identity.
 const rankStandIn = rankWorkload - 1
 
-// StandIns returns the identities under which such instances of a service make their calls, in order.
+// StandIns returns the other identities under which the Kubernetes pods of a service make their calls, in order.
 func StandIns(v *registry.View, k registry.ServiceKey) (all []string) {
 	s, ok := v.Service(k)
 	if !ok || s.Mesh.Borrowed == 0 {
@@ -23,7 +25,8 @@ func StandIns(v *registry.View, k registry.ServiceKey) (all []string) {
 	}
 	for _, i := range s.Instances {
 		name, marks := i.Instance.GetIdentity(), i.Instance.GetMetadata()
-		if name != "" && (marks[StandInMetadata] == name || marks[registry.DeselectedMetadata] == name) && !slices.Contains(all, name) {
+		isPod := marks[registry.ControllerMetadata] != "" || marks[StandInMetadata] == name || marks[registry.DeselectedMetadata] == name
+		if name != "" && isPod && !slices.Contains(all, name) {
 			all = append(all, name)
 		}
 	}
@@ -39,6 +42,35 @@ func DeniedService(in registry.NamespaceKey, i *registry.IntentionView) (registr
 	s, err := workload.ParseSource("source", i.Message.GetSource())
 	named := err == nil && !s.Gateway && s.Name.Name != workload.Any && cmp.Or(s.Tenant, in.Tenant) == in.Tenant
 	return registry.ServiceOf(in.Tenant, cmp.Or(s.Namespace, in.Namespace), s.Name.Name), s, named
+}
+
+// standInWarnings names the stand-ins of its source to which an intention does not apply.
+func standInWarnings(v *registry.View, k registry.ServiceKey, m *pb.Intention) []string {
+	source := sourceOf(v, m)
+	if source.Gateway || source.Tenant != k.Tenant {
+		return nil
+	}
+	names := StandIns(v, registry.ServiceOf(k.Tenant, source.Namespace, source.Name.Name))
+	if len(names) == 0 {
+		return nil
+	}
+	if m.GetAction() == Allow {
+		return []string{fmt.Sprintf("it does not allow the pods of service %q that run as %s: use that identity as the source",
+			source.Name.Name, listed(names))}
+	}
+	var allows []string
+	for i := range v.IntentionsTo(k) {
+		o := sourceOf(v, i.Message)
+		if i.Message.GetAction() == Allow && !o.Gateway && o.Tenant == k.Tenant && o.Namespace == source.Namespace &&
+			slices.Contains(names, o.Name.Name) {
+			allows = append(allows, i.Message.GetName())
+		}
+	}
+	if len(allows) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("pods of service %q run as %s, and an allow that names their identity precedes it: %s",
+		source.Name.Name, listed(names), listed(allows))}
 }
 
 // standInRule extends the rule of a deny or an audit to the stand-ins of its source, if there are any.

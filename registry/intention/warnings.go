@@ -60,6 +60,7 @@ func Warnings(v *registry.View, m *pb.Intention) (all []string) {
 	if source := sourceOf(v, m); m.GetAction() == Allow && source.Tenant != k.Tenant && !source.Gateway {
 		all = append(all, OtherTenantText(k))
 	}
+	all = append(all, standInWarnings(v, k, m)...)
 	s, ok := v.Service(k)
 	if !ok {
 		return append(all, fmt.Sprintf("there is no service %q: the intention takes effect once it has instances with a sidecar", k.Name))

@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
 	"supercluster/registry/intention"
+	"supercluster/xds/resources"
 )
 
 // The pods that run as preview are promoted to the service active.
@@ -24,10 +26,44 @@ func TestSidecar_DeniesTheStandInsOfASource(t *testing.T) {
 	promote("preview")
 	preview.awaitStatus("db", "/", http.StatusForbidden)
 	active.awaitStatus("db", "/", http.StatusForbidden)
-	promote("") // like a pod with its own account
+	promote("") // like an instance outside Kubernetes
 	preview.awaitStatus("db", "/", http.StatusOK)
-	promote("preview")
+	p.r.Register(t, "active", 1, withSidecarPort(2), func(in *pb.Instance) { // a pod with its own account
+		in.Id, in.Identity, in.Metadata = "green", "preview", map[string]string{registry.ControllerMetadata: "dc1/kubernetes"}
+	})
 	preview.awaitStatus("db", "/", http.StatusForbidden)
 	p.Intend("preview", "preview", "db", intention.Allow)
 	preview.awaitStatus("db", "/", http.StatusOK)
+}
+
+// The pod has borrowed the name of its Service admin.
+func TestSidecar_KeepsThePortsOfAStandInApart(t *testing.T) {
+	envoyBinary(t)
+	m, port, admin, proxy := newMeshRig(t), freePort(t), runBackend(t, "admin").Port, runBackend(t, "proxy").Port
+	m.r.Register(t, "admin", admin, withSidecarPort(port), func(in *pb.Instance) { in.Id = "pod" })
+	for service, app := range map[string]int{"proxy": proxy, "alias": admin} {
+		m.r.Register(t, service, app, withSidecarPort(port), func(in *pb.Instance) {
+			in.Id, in.Identity, in.Metadata = "pod", "admin", map[string]string{intention.StandInMetadata: "admin"}
+		})
+	}
+	m.sidecar(resources.EnvoyBootstrapOptions{Service: "admin", Instance: "pod"})
+	web := m.caller("web")
+	web.awaitStatus("admin", "/", http.StatusOK)
+	m.Intend("closed", "*", "admin", intention.Deny)
+	web.awaitStatus("admin", "/", http.StatusForbidden)
+	web.awaitStatus("alias", "/", http.StatusForbidden)
+	web.awaitStatus("proxy", "/", http.StatusOK)
+}
+
+func TestSidecar_ServesAPodWithoutTheDefaultPort(t *testing.T) {
+	envoyBinary(t)
+	m, admin := newMeshRig(t), runBackend(t, "admin").Port
+	m.r.Register(t, "x", admin, withSidecarPort(freePort(t)), func(in *pb.Instance) {
+		in.Id, in.Port, in.Ports = "pod", 0, map[string]uint32{"admin": uint32(admin)}
+		in.Metadata = map[string]string{registry.ControllerMetadata: "dc1/kubernetes"}
+	})
+	m.sidecar(resources.EnvoyBootstrapOptions{Service: "x", Instance: "pod"})
+	web := m.caller("web")
+	web.awaitStatus("x.default.admin", "/", http.StatusOK)
+	web.awaitStatus("x", "/", http.StatusServiceUnavailable)
 }

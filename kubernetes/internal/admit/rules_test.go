@@ -53,6 +53,22 @@ func TestInject_Resources(t *testing.T) {
 		{name: "only the sidecar limits storage", sidecar: scratch},
 		{name: "little storage", app: scratch, limits: "type: Container, max: {ephemeral-storage: 99Mi}", want: "eph=0/99Mi Memory"},
 		{name: "little storage for pods", app: scratch, limits: "type: Pod, max: {ephemeral-storage: 99Mi}", want: "eph=0/49Mi Memory"},
+		{
+			name: "little storage and a low limit", app: scratch + ", requests: {cpu: 1}", sidecar: "limits: {memory: 128Mi}",
+			limits: "type: Container, max: {ephemeral-storage: 99Mi}", want: "mem=/256Mi eph=0/99Mi Memory",
+		},
+		{
+			name: "little storage and memory", app: scratch, limits: "type: Container, max: {ephemeral-storage: 100Mi, memory: 128Mi, cpu: 200m}",
+			want: "denied: and a LimitRange less than 256Mi of memory",
+		},
+		{
+			name: "little storage and a low annotation", app: scratch, annotations: "supercluster.io/proxy-memory-limit: 128Mi",
+			limits: "type: Container, max: {ephemeral-storage: 99Mi}", want: "denied: and its annotation less than 256Mi",
+		},
+		{
+			name: "little storage and a small budget", app: scratch, spec: "resources: {limits: {memory: 128Mi}}",
+			limits: "type: Container, max: {ephemeral-storage: 99Mi}", want: "denied: and the pod's limit less than 256Mi",
+		},
 		{name: "shared", spec: shared, want: "pod cpu=1/1 mem=1Gi/1Gi"},
 		{name: "shared, with requests", app: burstable, spec: shared, want: "pod cpu=1/1 mem=1Gi/1Gi"},
 		{
@@ -83,6 +99,12 @@ func TestInject_Resources(t *testing.T) {
 			annotations := regexp.MustCompile(`: (\w+)`).ReplaceAllString(c.annotations, `: "$1"`)
 			once := admitted(t, in, fmt.Sprintf("{metadata: {annotations: {%s}}, spec: {containers: [{name: app, resources: {%s}}], %s}}",
 				annotations, c.app, c.spec))
+			if reason, denied := strings.CutPrefix(c.want, "denied: "); denied {
+				if !strings.HasPrefix(once, "denied: ") || !strings.Contains(once, reason) {
+					t.Errorf("got %s, want a denial with %q", once, reason)
+				}
+				return
+			}
 			pod := parse[corev1.Pod](t, once)
 			got := amounts(pod.Spec.InitContainers[1].Resources) + " " + string(pod.Spec.Volumes[0].EmptyDir.Medium)
 			if pod.Spec.Resources != nil {

@@ -31,6 +31,7 @@ const (
 	NoSidecar        = "NoSidecar"
 	NotInMesh        = "NotInMesh"
 	InvalidPort      = "InvalidPort"
+	AssumedHTTP      = "AssumedHTTP"
 )
 
 // Namespace is the state of a Kubernetes namespace.
@@ -55,6 +56,10 @@ type Namespace struct {
 	SharesSidecars bool
 	// HasFrontend reports whether the region has the frontend of a Service.
 	HasFrontend func(service string) bool
+	// IsInstance reports whether the region has a pod as an instance of a service.
+	IsInstance func(service string, pod *corev1.Pod) bool
+	// HasHTTPRules reports whether an intention has HTTP rules for a service, so that the region rejects its first TCP port.
+	HasHTTPRules func(service string) bool
 }
 
 // Plan is what the registry should contain.
@@ -155,7 +160,7 @@ func (b *builder) groups() [][]*corev1.Service {
 	return groups
 }
 
-// addGroup adds Services that have the same selector. Those without pods or a binding of their own are aliases.
+// addGroup adds Services that have the same selector. Those without pods or a binding of their own are aliases, if possible.
 func (b *builder) addGroup(group []*corev1.Service) {
 	at := slices.IndexFunc(group, b.hasOwnMembers)
 	if at < 0 {
@@ -177,13 +182,32 @@ func (b *builder) addGroup(group []*corev1.Service) {
 	for _, s := range group {
 		switch {
 		case s == main:
-		case b.hasOwnMembers(s) || b.Bound(s.Name):
+		case b.hasOwnMembers(s) || b.Bound(s.Name) || !b.canBeAlias(s, main):
 			b.addService([]*corev1.Service{s})
 		default:
 			fronts = append(fronts, s)
 		}
 	}
 	b.addService(fronts)
+}
+
+// canBeAlias reports whether the cluster IP of s can lead to the service of main, which has the same selector.
+func (b *builder) canBeAlias(s, main *corev1.Service) bool {
+	members := b.members[main.Name]
+	if !b.SharesSidecars || len(members) > 0 && len(b.members[s.Name]) == 0 {
+		return true // a service of its own would have no instances
+	}
+	// An instance has one readiness. The callers of a headless Service choose the pod, and ignore it.
+	publishes := s.Spec.PublishNotReadyAddresses
+	if publishes != main.Spec.PublishNotReadyAddresses && !inject.Headless(s) && (publishes || !inject.Headless(main)) {
+		return false
+	}
+	if slices.ContainsFunc(members, member.owner) || len(members) == 0 && b.Bound(main.Name) {
+		return true
+	}
+	// The service would get the other ports too, and its policies would cover them.
+	shared := tcpPorts(main)
+	return !slices.ContainsFunc(tcpPorts(s), func(p port) bool { return shared.find(p) < 0 })
 }
 
 // addService adds the service that is named like the first of the Services that lead to it.
@@ -193,6 +217,7 @@ func (b *builder) addService(fronts []*corev1.Service) {
 		members = slices.Concat(members, b.optedOut[main.Name])
 	}
 	ports := b.collectPorts(fronts, members)
+	b.assumeHTTP(ports, fronts, members)
 	if len(ports) == 0 {
 		b.Plan.Warn(main, NotInMesh, "The Service is not registered, because it has no usable TCP port")
 		return
@@ -239,7 +264,7 @@ func (b *builder) addAlias(s *corev1.Service, shared ports, members []member) {
 		return
 	}
 	members = slices.DeleteFunc(slices.Clone(members), func(m member) bool {
-		if inject.RunsAs(m.pod) == "" && slices.Contains(m.selecting, s) && b.ClaimOf(s.Name) < ByAccount {
+		if inject.RunsAs(m.pod) == "" && slices.Contains(m.selecting, s) && b.admitsOptedOut(s.Name) {
 			return false
 		}
 		return !slices.ContainsFunc(b.members[s.Name], func(own member) bool { return own.pod == m.pod })

@@ -40,14 +40,14 @@ func (b *builder) addInstance(service string, m member, all ports, ready bool) {
 		Port: all[0].on(m), Ports: map[string]uint32{}, Metadata: b.metadata(pod), Draining: pod.DeletionTimestamp != nil,
 		Checks: []*pb.Check{{Id: CheckID, Type: pb.CheckType_CHECK_TYPE_EXTERNAL}},
 	}
-	if in.Port == 0 {
-		b.Plan.Warn(pod, InvalidPort, "The pod is not registered, because it has no port named %s, which is the default port of %s", &all[0].target, service)
-		return
-	}
 	for _, p := range all {
 		if number := p.on(m); p.name != "" && number != 0 {
 			in.Ports[p.name] = number
 		}
+	}
+	if in.Port == 0 && (len(in.Ports) == 0 || !b.SharesSidecars) {
+		b.Plan.Warn(pod, InvalidPort, "The pod is not registered, because it has no port named %s, which is the default port of %s", &all[0].target, service)
+		return
 	}
 	if identity := inject.RunsAs(pod); identity != "" {
 		in.SidecarPort = inject.SidecarPort

@@ -17,26 +17,28 @@ const (
 	Unclaimed Claim = iota
 	// ByCluster is the claim of the same Service in another cluster.
 	ByCluster
-	// ByAccount is the claim of a ServiceAccount. The Service does not reach pods that got its labels later,
-	// because whoever can edit labels need not be able to use that account.
-	ByAccount
-	// Exclusive is the claim of a binding, or of an instance outside Kubernetes. The Service reaches only the pods
-	// that may run as it.
+	// Exclusive is the claim of a ServiceAccount, a binding, or an instance outside Kubernetes. The Service does not reach
+	// pods that get its labels later, because whoever can edit labels need not be able to create pods.
 	Exclusive
 )
 
-// Admits reports whether a Service with this claim to its name reaches a pod that may not run as it.
+// Admits reports whether a Service with this claim to its name starts to reach a pod that may not run as it.
 func (c Claim) Admits(pod *corev1.Pod, service string) bool {
-	return c < ByAccount || c == ByAccount && slices.Contains(inject.FirstSelectedBy(pod), service)
+	return c < Exclusive || slices.Contains(inject.FirstSelectedBy(pod), service)
 }
 
 // member is a pod that belongs to a service.
 type member struct {
 	pod       *corev1.Pod
 	selecting []*corev1.Service
-	// guest is set if the pod does not run as the service. It then has only the ports of that Service.
+	// guest is set if the pod does not run as the service.
 	guest bool
+	// bound is set if it runs as the service only because that Service selected it.
+	bound bool
 }
+
+// owner reports whether the pod's account may run as the service, which then has the ports of all Services of the pod.
+func (m member) owner() bool { return !m.guest && !m.bound }
 
 // place makes a pod a member of its services, or reports why it is not.
 func (b *builder) place(pod *corev1.Pod) {
@@ -60,7 +62,7 @@ func (b *builder) place(pod *corev1.Pod) {
 		return
 	}
 	// A selector can switch to the pod at any time, so it is a member even if that Service does not select it now.
-	b.members[service] = append(b.members[service], member{pod: pod, selecting: selecting})
+	b.members[service] = append(b.members[service], member{pod: pod, selecting: selecting, bound: slices.Contains(b.Plan.Bound, pod)})
 	for _, s := range selecting {
 		switch {
 		case s.Name == service || inject.CheckServiceName(s.Name) != nil:
@@ -68,7 +70,7 @@ func (b *builder) place(pod *corev1.Pod) {
 			b.Plan.Warn(pod, MultipleServices, "The pod is an instance of %s only, although Service %s also selects it. "+
 				"Finish the upgrade of the region", service, s.Name)
 		case b.reaches(s.Name, pod):
-			b.members[s.Name] = append(b.members[s.Name], member{pod, selecting, true})
+			b.members[s.Name] = append(b.members[s.Name], member{pod: pod, selecting: selecting, guest: true})
 		default:
 			b.Plan.Warn(pod, WrongService, "The pod runs as %s, and the name %s belongs to another ServiceAccount, a binding or an instance "+
 				"outside the cluster. It gets no calls for %[2]s with mutual TLS, and the policies of %[2]s do not protect it. "+
@@ -103,13 +105,21 @@ func (b *builder) mayRunAs(pod *corev1.Pod, service string, selecting []*corev1.
 // deselected reports whether a pod got its identity from a Service that now selects other pods.
 func (b *builder) deselected(m member) bool {
 	identity := inject.RunsAs(m.pod)
-	return inject.Named(m.selecting, identity) == nil && slices.Contains(b.Plan.Bound, m.pod) &&
-		slices.ContainsFunc(b.Services, func(s corev1.Service) bool { return s.Name == identity })
+	return inject.Named(m.selecting, identity) == nil && slices.Contains(b.Plan.Bound, m.pod) && b.hasService(identity)
+}
+
+func (b *builder) hasService(name string) bool {
+	return slices.ContainsFunc(b.Services, func(s corev1.Service) bool { return s.Name == name })
 }
 
 // reaches reports whether a Service that selects a pod may send it calls, although the pod has another identity.
 func (b *builder) reaches(service string, pod *corev1.Pod) bool {
-	return b.ClaimOf(service).Admits(pod, service) || b.MayAssume(inject.Account(pod), service)
+	return b.admits(service, pod) || b.MayAssume(inject.Account(pod), service)
+}
+
+// admits is like [Claim.Admits], but keeps an instance, so that a later claim does not remove the policies from a running pod.
+func (b *builder) admits(service string, pod *corev1.Pod) bool {
+	return b.IsInstance(service, pod) || b.ClaimOf(service).Admits(pod, service)
 }
 
 // placeWithoutSidecar registers a pod that may run as its service. Its other Services stay outside the mesh
@@ -136,14 +146,18 @@ func (b *builder) placeWithoutSidecar(pod *corev1.Pod, selecting []*corev1.Servi
 		case allowed && s.Name == service:
 		case !inject.OptedOut(pod):
 			b.migrating[s.Name] = b.migrating[s.Name] || isReady(pod)
-		case b.ClaimOf(s.Name) < ByAccount:
-			b.optedOut[s.Name] = append(b.optedOut[s.Name], member{pod, selecting, true})
+		case b.admitsOptedOut(s.Name):
+			b.optedOut[s.Name] = append(b.optedOut[s.Name], member{pod: pod, selecting: selecting, guest: true})
 		case s.Name == service:
 			b.Plan.Warn(pod, BindingRequired, "ServiceAccount %s may not run as service %s. Use a ServiceAccount named %[2]s, %s",
 				inject.Account(pod), service, b.bindingAdvice(inject.Account(pod), service))
 		}
 	}
 }
+
+// admitsOptedOut reports whether a pod without a sidecar gets the calls of a Service that it may not run as.
+// Unlike a pod with a sidecar, it loses them to a claim: no policy protects it, and callers cannot verify it.
+func (b *builder) admitsOptedOut(service string) bool { return b.ClaimOf(service) < Exclusive }
 
 // hasOwnMembers reports whether any pod runs as a Service.
 func (b *builder) hasOwnMembers(s *corev1.Service) bool {

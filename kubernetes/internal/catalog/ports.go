@@ -26,7 +26,9 @@ type port struct {
 	protocol pb.Protocol
 	// tls is set if the port is known to carry TLS.
 	tls bool
-	// extra is set if no Service that leads to the service has the port, so that its guests lack it.
+	// undeclared is set if the port is TCP only because nothing names its protocol.
+	undeclared bool
+	// extra is set if no Service that leads to the service has the port, so that only its owners have it.
 	extra bool
 }
 
@@ -35,18 +37,18 @@ type ports []port
 
 // on returns the number that a port has in a pod, or 0.
 func (p port) on(m member) uint32 {
-	if p.extra && m.guest {
+	if p.extra && !m.owner() {
 		return 0
 	}
 	return uint32(inject.PortNumber(p.target, inject.Applications(m.pod)...))
 }
 
-// collectPorts returns the ports of all Services that lead to a service or select a pod that runs as it.
+// collectPorts returns the ports of all Services that lead to a service or select one of its owners.
 func (b *builder) collectPorts(fronts []*corev1.Service, members []member) ports {
 	var others []*corev1.Service
 	for _, m := range members {
 		for _, s := range m.selecting {
-			if !m.guest && !slices.Contains(fronts, s) && !slices.Contains(others, s) {
+			if m.owner() && !slices.Contains(fronts, s) && !slices.Contains(others, s) {
 				others = append(others, s)
 			}
 		}
@@ -67,7 +69,7 @@ func (b *builder) collectPorts(fronts []*corev1.Service, members []member) ports
 	}
 	headless := slices.ContainsFunc(fronts, inject.Headless)
 	for _, m := range members {
-		if headless && m.guest || !m.guest && slices.ContainsFunc(m.selecting, inject.Headless) {
+		if headless && !m.owner() || m.owner() && slices.ContainsFunc(m.selecting, inject.Headless) {
 			b.addContainerPorts(&all, m, !headless)
 		}
 	}
@@ -90,11 +92,53 @@ func (all *ports) passTLS(fronts []*corev1.Service, members []member) {
 			for i, p := range *all {
 				shares := func(m member) bool { return p.on(m) != 0 && p.on(m) == secure.on(m) && slices.Contains(m.selecting, s) }
 				if p.target == secure.target && slices.Contains(fronts, s) || slices.ContainsFunc(members, shares) {
-					(*all)[i].protocol = pb.Protocol_PROTOCOL_TCP
+					(*all)[i].protocol, (*all)[i].undeclared = pb.Protocol_PROTOCOL_TCP, false
 				}
 			}
 		}
 	}
+}
+
+// assumeHTTP turns the undeclared ports that HTTP rules cover into HTTP. As TCP, they would be rejected or closed.
+func (b *builder) assumeHTTP(all ports, fronts []*corev1.Service, members []member) {
+	for i, p := range all {
+		if !p.undeclared {
+			continue
+		}
+		if service := b.ruledBy(p, fronts, members); service != "" {
+			all[i].protocol = pb.Protocol_PROTOCOL_HTTP
+			b.Plan.Warn(fronts[0], AssumedHTTP, "The target port %s declares no protocol. It is treated as HTTP, because an intention for %s "+
+				"has HTTP rules. Set its appProtocol. For another protocol, also remove those rules", &p.target, service)
+		}
+	}
+}
+
+// ruledBy returns a service with HTTP rules that apply to a port, or "".
+func (b *builder) ruledBy(p port, fronts []*corev1.Service, members []member) string {
+	for _, s := range fronts {
+		if own := tcpPorts(s); b.HasHTTPRules(s.Name) && (s == fronts[0] || own.find(p) >= 0) {
+			return s.Name
+		}
+	}
+	for _, m := range members {
+		identity := inject.RunsAs(m.pod)
+		if b.HasHTTPRules(identity) && p.on(m) != 0 && !slices.Contains(b.Plan.Bound, m.pod) && b.hasService(identity) {
+			return identity
+		}
+		for _, s := range m.selecting {
+			shares := func(other port) bool { return p.on(m) != 0 && p.on(m) == other.on(m) }
+			if b.HasHTTPRules(s.Name) && slices.ContainsFunc(tcpPorts(s), shares) {
+				return s.Name
+			}
+		}
+	}
+	return ""
+}
+
+// isUndeclared reports whether neither appProtocol nor the name of a port gives its protocol.
+func isUndeclared(appProtocol *string, name string) bool {
+	return appProtocol == nil && protocolOf(nil, name) == pb.Protocol_PROTOCOL_TCP &&
+		!slices.Contains([]string{"tcp", "tls", "https"}, protocolWord(nil, name))
 }
 
 // carriesTLS reports whether the protocol, the name or the number of a port says so.
@@ -113,8 +157,10 @@ func (b *builder) addContainerPorts(all *ports, m member, extra bool) {
 			if known || !inject.IsTCP(p.Protocol) || inject.ReservedPort(p.ContainerPort) {
 				continue
 			}
-			target := intstr.FromInt32(p.ContainerPort)
-			if !all.add(port{name: p.Name, number: p.ContainerPort, target: target, protocol: protocolOf(nil, p.Name), extra: extra}) {
+			if !all.add(port{
+				name: p.Name, number: p.ContainerPort, target: intstr.FromInt32(p.ContainerPort),
+				protocol: protocolOf(nil, p.Name), undeclared: isUndeclared(nil, p.Name), extra: extra,
+			}) {
 				b.Plan.Warn(pod, InvalidPort, "Some ports are not registered, because a service can have at most %d", maxPorts)
 			}
 		}
@@ -128,7 +174,7 @@ func tcpPorts(s *corev1.Service) ports {
 		if inject.IsTCP(p.Protocol) {
 			all = append(all, port{
 				name: p.Name, number: p.Port, target: cmp.Or(p.TargetPort, intstr.FromInt32(p.Port)),
-				protocol: protocolOf(p.AppProtocol, p.Name), tls: carriesTLS(p),
+				protocol: protocolOf(p.AppProtocol, p.Name), tls: carriesTLS(p), undeclared: isUndeclared(p.AppProtocol, p.Name),
 			})
 		}
 	}

@@ -221,7 +221,7 @@ func (r *reconciler) joins(ctx context.Context, pod *corev1.Pod, service string)
 		return false
 	}
 	if exists {
-		claim = max(claim, catalog.ByAccount)
+		claim = catalog.Exclusive
 	}
 	return upgraded && (granted || claim.Admits(pod, service))
 }
@@ -260,11 +260,10 @@ func (p *pass) advise(ctx context.Context, o *overview, c *contents, failed *err
 		if _, known := p.have.claims[service]; !known && !registered[service] {
 			refresh(service)
 		}
-		claim := max(o.names.claimOf(c.Name, service), p.have.claims[service])
 		if slices.Contains(c.accounts, service) {
-			return max(claim, catalog.ByAccount)
+			return catalog.Exclusive
 		}
-		return claim
+		return max(o.names.claimOf(c.Name, service), p.have.claims[service])
 	}
 	c.MayBind = func(pod *corev1.Pod) bool {
 		service := inject.RunsAs(pod)

@@ -77,6 +77,7 @@ func testClaims(f *fixture) {
 		if !f.nameIsTaken(f.t.Context(), liar, name) {
 			f.t.Errorf("a new pod would ask for the name %s", name)
 		}
+		f.pod(name+"-relabelled", fmt.Sprint("127.0.4.", n+1), "app: "+name, "default", "default")
 		honest := f.pod(name+"-2", fmt.Sprint("127.0.3.", n+1), "app: "+name, "default", "default")
 		f.update(honest, func() { inject.NoteSelecting(honest, []*corev1.Service{{ObjectMeta: liar.ObjectMeta}}) })
 	}
@@ -87,7 +88,9 @@ func testClaims(f *fixture) {
 	}
 	f.expect(defaultBinding, "binding [account] shop/account", "instance outside/vm 127.0.2.1:80 map[] sidecar=0  PASSING",
 		"service account HTTP", "frontend account [192.0.2.1] account 80=", instanceLine("account", "account-2", "127.0.3.1", " as default"),
-		"service bound HTTP", "frontend bound [192.0.2.2] bound 80=")
+		"service bound HTTP", "frontend bound [192.0.2.2] bound 80=", instanceLine("bound", "bound-2", "127.0.3.2", " as default"),
+		"service role HTTP", "frontend role [192.0.2.3] role 80=", instanceLine("role", "role-2", "127.0.3.3", " as default"),
+		"service outside HTTP", "frontend outside [192.0.2.4] outside 80=", instanceLine("outside", "outside-2", "127.0.3.4", " as default"))
 	f.expectEvent("WrongService The pod runs as default, and the name outside belongs to")
 
 	late := f.pod("late", "", "", "default", "")

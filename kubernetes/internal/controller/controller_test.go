@@ -43,6 +43,8 @@ func TestController(t *testing.T) {
 		"pod-binding": testPodBinding, "claims": testClaims, "several-services": testSeveralServices, "tls-port": testTLSPort,
 		"stable-identity": testStableIdentity, "deselected": testDeselected, "alias-backend": testAliasBackend,
 		"switch-delay": testSwitchDelay, "manual-endpoints": testManualEndpoints, "joins": testJoins,
+		"late-claim": testLateClaim, "separate-ports": testSeparatePorts, "http-rules": testHTTPRules, "unready-alias": testUnreadyAlias,
+		"partial-ports": testPartialPorts, "source-identity": testSourceIdentity,
 		"odd-account": testOddAccount, "opted-out": testOptedOut, "old-region": testOldRegion,
 		"endpoints": testEndpoints, "mesh-backend": testMeshBackend, "gateway-class": withGateways(testGatewayClass),
 		"gateway-programmed": withGateways(testProgrammed), "gateway-status": withGateways(testRouteStatus),
@@ -106,7 +108,7 @@ func testIdentity(f *fixture) {
 		"instance web/claims 127.0.1.2:8080 map[] sidecar=15008 a PASSING", "instance web/plain 127.0.1.3:8080 map[] sidecar=0 a PASSING",
 		"instance web/labels 127.0.1.4:8080 map[] sidecar=15008 a PASSING as other")...)
 	f.check(f.region.delete(f.t.Context(), "binding", "", "own", 0))
-	f.expect(unbound...)
+	f.expect(append(unbound, "instance web/labels 127.0.1.4:8080 map[] sidecar=15008 a PASSING as other")...) // it needs no binding to stay
 }
 
 func testPorts(f *fixture) {

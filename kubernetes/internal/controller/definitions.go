@@ -41,6 +41,9 @@ func (p *pass) putDefinitions(ctx context.Context) error {
 		err := p.atHome(ctx, want.From, want.GetName(), func(ctx context.Context) error {
 			stored, err := p.region.put(ctx, &pb.Resource{Value: &pb.Resource_Service{Service: next}}, revisionOf(old))
 			p.have.add(stored)
+			if fault.Is(err, fault.Invalid) {
+				p.recheckHTTPRules(ctx)
+			}
 			return err
 		})
 		if err != nil {
@@ -49,6 +52,13 @@ func (p *pass) putDefinitions(ctx context.Context) error {
 	}
 	p.withholdUndefined()
 	return nil
+}
+
+// recheckHTTPRules schedules another pass if the plan was made for other intentions than the region has now.
+func (p *pass) recheckHTTPRules(ctx context.Context) {
+	if now, err := p.readHTTPRules(ctx, p.in.Name); err == nil && !maps.Equal(now, p.have.httpRules) {
+		p.have.readAt = time.Time{}
+	}
 }
 
 // portsFor keeps the ports that the instances of others may still have.

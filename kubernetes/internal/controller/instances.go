@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -14,6 +15,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
 	"supercluster/kubernetes/internal/catalog"
+	"supercluster/kubernetes/internal/inject"
 	"supercluster/registry"
 )
 
@@ -37,6 +39,12 @@ type holder struct{ address, id, identity string }
 
 func holderOf(in *pb.Instance) holder {
 	return holder{in.GetAddress(), in.GetId(), registry.IdentityOf(in)}
+}
+
+// isInstance reports whether this controller has registered a pod with a sidecar in a service.
+func (p *pass) isInstance(service string, pod *corev1.Pod) bool {
+	in := p.have.instances[instanceKey{service, pod.Name}]
+	return p.owns(in) && holderOf(in) == holder{pod.Status.PodIP, pod.Name, inject.RunsAs(pod)}
 }
 
 // syncInstances first frees the addresses that have a new pod. It then drains, which is urgent, except that

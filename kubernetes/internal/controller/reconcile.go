@@ -192,6 +192,7 @@ func (p *pass) planMesh(ctx context.Context, o *overview) ([]string, error) {
 		return nil, err
 	}
 	c.HasFrontend = func(service string) bool { return p.have.frontends[service] != nil }
+	c.IsInstance, c.HasHTTPRules = p.isInstance, p.have.hasHTTPRules
 	p.advise(ctx, o, c, &err)
 	p.plan = c.Plan()
 	return c.accounts, err

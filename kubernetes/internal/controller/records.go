@@ -23,6 +23,8 @@ type records struct {
 	claims map[string]catalog.Claim
 	// grants has the region's answers about accounts that claim a service of another name.
 	grants map[grant]bool
+	// httpRules has the destinations of the intentions with HTTP rules.
+	httpRules map[string]bool
 	// hasNamespace is set once the namespace is known to exist.
 	hasNamespace bool
 }
@@ -54,7 +56,28 @@ func (r *reconciler) readRegion(ctx context.Context, namespace string) (*records
 			have.add(resource)
 		}
 	}
+	var err error
+	if have.httpRules, err = r.readHTTPRules(ctx, namespace); err != nil {
+		return nil, err
+	}
 	return have, r.readInstances(ctx, namespace, have)
+}
+
+func (r *reconciler) readHTTPRules(ctx context.Context, namespace string) (map[string]bool, error) {
+	all, err := r.region.list(ctx, "intention", namespace, "")
+	destinations := map[string]bool{}
+	for _, resource := range all {
+		if i := resource.GetIntention(); len(i.GetHttp()) > 0 {
+			destinations[i.GetDestination()] = true
+		}
+	}
+	return destinations, err
+}
+
+// hasHTTPRules reports whether the region would reject a TCP port of a service because of its intentions.
+func (have *records) hasHTTPRules(service string) bool {
+	s, isTCP := have.services[service], func(p *pb.Port) bool { return p.GetProtocol() == pb.Protocol_PROTOCOL_TCP }
+	return have.httpRules[service] && s.GetProtocol() != pb.Protocol_PROTOCOL_TCP && !slices.ContainsFunc(s.GetPorts(), isTCP)
 }
 
 func (have *records) add(resource *pb.Resource) {

@@ -22,6 +22,8 @@ var (
 	// runs again, and the 50 MiB of logs that kubelet keeps.
 	storageRequest = resource.MustParse("128Mi")
 	storageLimit   = resource.MustParse("320Mi")
+	// memoryWithProgram holds the program, and either its replacement or the running sidecar.
+	memoryWithProgram = resource.MustParse("256Mi")
 )
 
 // Rules are what a namespace demands of the resources of its pods.
@@ -65,6 +67,11 @@ func (c *Config) size(pod *corev1.Pod, o *options) (*sizing, error) {
 		}
 	}
 	s.reserveStorage()
+	if s.programMedium == corev1.StorageMediumMemory {
+		if err := s.reserveMemory(class); err != nil {
+			return nil, err
+		}
+	}
 	return s, checkRequests(s.ResourceRequirements)
 }
 
@@ -191,6 +198,35 @@ func (s *sizing) reserveStorage() {
 		s.Requests[storage] = larger(s.Requests[storage], storageRequest)
 	}
 	s.applyBounds(storage)
+}
+
+// reserveMemory makes room for the program in memory, where it counts against the limits of the init container and the pod.
+func (s *sizing) reserveMemory(class corev1.PodQOSClass) error {
+	const memory = corev1.ResourceMemory
+	tooLow := func(limits corev1.ResourceList) bool {
+		return has(limits, memory) && less(limits[memory], memoryWithProgram)
+	}
+	most, bounded := s.ceiling(memory)
+	var obstacle string
+	switch {
+	case bounded && less(most, memoryWithProgram):
+		obstacle = "a LimitRange"
+	case tooLow(s.asked.Limits), class == corev1.PodQOSGuaranteed && tooLow(s.Limits) && has(s.asked.Requests, memory):
+		obstacle = "its annotation"
+	case s.pod.Spec.Resources != nil && tooLow(s.pod.Spec.Resources.Limits):
+		obstacle = "the pod's limit"
+	case tooLow(s.Limits):
+		s.Limits[memory] = memoryWithProgram
+		if class == corev1.PodQOSGuaranteed {
+			s.Requests[memory] = memoryWithProgram
+		}
+		s.applyBounds(memory)
+	}
+	if obstacle == "" {
+		return nil
+	}
+	return fault.New(fault.Invalid, "the sidecar has no room for its program: a LimitRange leaves it less than %s of ephemeral-storage, "+
+		"and %s less than %s of memory", new(storageLimit).String(), obstacle, new(memoryWithProgram).String()).WithHint("raise either of them")
 }
 
 // growSharedResources raises the budget of an injected pod where its containers request more, which Kubernetes rejects.

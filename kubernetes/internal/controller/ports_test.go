@@ -1,0 +1,114 @@
+package controller
+
+import (
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/intention"
+)
+
+// intend writes an intention, and returns its warnings.
+func (f *fixture) intend(m *pb.Intention) string {
+	f.t.Helper()
+	m.Tenant, m.Namespace = f.Tenant, "shop"
+	response, err := f.region.resources.PutResource(f.t.Context(), &pb.PutResourceRequest{
+		Resource: &pb.Resource{Value: &pb.Resource_Intention{Intention: m}},
+	})
+	f.check(err)
+	return strings.Join(response.GetWarnings(), "\n")
+}
+
+func testLateClaim(f *fixture) {
+	f.account("default")
+	f.pod("web-1", "127.0.1.1", "app: web", "default", "default")
+	f.service("web", "192.0.2.1", "app: web", httpPort)
+	records := []string{defaultBinding, webService, webFrontend, webInstance + " as default"}
+	f.expect(records...)
+	f.put(&pb.Resource{Value: &pb.Resource_Binding{Binding: &pb.Binding{
+		Tenant: f.Tenant, Name: "next", Services: []string{"web"}, Subjects: f.subjects("shop", "web-v2"),
+	}}})
+	f.expect(records...)
+	f.account("web")
+	f.pod("relabelled", "127.0.1.2", "app: web", "default", "default")
+	f.restart()
+	f.expect(append(records, webBinding)...)
+}
+
+func testSourceIdentity(f *fixture) {
+	f.account("bookinfo")
+	f.service("web", "192.0.2.1", "app: web", httpPort)
+	f.pod("web-1", "127.0.1.1", "app: web", "bookinfo", "bookinfo")
+	f.expect("binding [bookinfo] shop/bookinfo", webService, webFrontend, webInstance+" as bookinfo")
+	expect := func(m *pb.Intention, want string) {
+		f.t.Helper()
+		if got := f.intend(m); !strings.Contains(got, want) {
+			f.t.Errorf("the warnings lack %q: %s", want, got)
+		}
+	}
+	expect(&pb.Intention{Name: "a", Source: "web", Destination: "api", Action: intention.Allow},
+		`it does not allow the pods of service "web" that run as bookinfo`)
+	f.intend(&pb.Intention{Name: "b", Source: "bookinfo", Destination: "db", Action: intention.Allow})
+	expect(&pb.Intention{Name: "c", Source: "web", Destination: "db", Action: intention.Deny}, "names their identity precedes it: b")
+}
+
+// A Service has only its own ports, unless the account of a pod may run as it.
+func testSeparatePorts(f *fixture) {
+	f.account("kong")
+	f.account("default")
+	f.service("admin", "192.0.2.1", "app: kong", "{port: 81, targetPort: 7000}")
+	f.service("proxy", "192.0.2.2", "app: kong", httpPort)
+	f.pod("a", "127.0.1.1", "app: kong", "kong", "kong")
+	bound := f.pod("b", "127.0.1.2", "app: kong", "default", "admin")
+	records := []string{
+		"binding [kong] shop/kong", defaultBinding, "service admin TCP", "service proxy HTTP",
+		"frontend admin [192.0.2.1] admin 81=", "frontend proxy [192.0.2.2] proxy 80=",
+		"instance admin/a 127.0.1.1:7000 map[] sidecar=15008 a PASSING as kong", instanceLine("proxy", "a", "127.0.1.1", " as kong"),
+	}
+	f.expect(append(records, podBinding(bound),
+		"instance admin/b 127.0.1.2:7000 map[] sidecar=15008 a PASSING", instanceLine("proxy", "b", "127.0.1.2", " as admin"))...)
+	f.remove(bound)
+	f.expect(records...)
+}
+
+func testHTTPRules(f *fixture) {
+	f.web()
+	f.intend(&pb.Intention{Name: "i", Source: "*", Destination: "web", Action: intention.Deny, Http: []*pb.HTTPRule{{Prefix: "/admin"}}})
+	f.service("metrics", "192.0.2.2", "tier: t", "{name: metrics, port: 9090}")
+	f.pod("web-2", "127.0.1.2", "app: web, tier: t", "web", "web")
+	f.expectAtOnce(webBinding, "service web HTTP metrics=9090/HTTP", webFrontend,
+		"instance web/web-1 127.0.1.1:8080 map[metrics:9090] sidecar=15008 a PASSING",
+		"instance web/web-2 127.0.1.2:8080 map[metrics:9090] sidecar=15008 a PASSING",
+		"service metrics HTTP metrics=9090/HTTP", "frontend metrics [192.0.2.2] metrics 9090=",
+		"instance metrics/web-2 127.0.1.2:9090 map[metrics:9090] sidecar=15008 a PASSING as web")
+	f.expectEvent("AssumedHTTP The target port 9090 declares no protocol")
+
+	f.service("raw", "192.0.2.3", "tier: t", "{name: tcp-raw, port: 9091}")
+	f.check(f.resync())
+	if got := f.stored().services["raw"].GetProtocol(); got != pb.Protocol_PROTOCOL_TCP {
+		f.t.Errorf("a port that is declared as TCP is %v", got)
+	}
+}
+
+func testUnreadyAlias(f *fixture) {
+	_, _, pod := f.web()
+	peers := f.service("peers", "192.0.2.2", "app: web", httpPort)
+	peers.Spec.PublishNotReadyAddresses = true
+	f.check(f.live.Update(f.t.Context(), peers))
+	pod.Status.Conditions = nil
+	f.check(f.live.Status().Update(f.t.Context(), pod))
+	f.expect(webBinding, webService, webFrontend, strings.Replace(webInstance, "PASSING", "CRITICAL", 1),
+		"service peers HTTP", "frontend peers [192.0.2.2] peers 80=", instanceLine("peers", "web-1", "127.0.1.1", " as web"))
+}
+
+func testPartialPorts(f *fixture) {
+	f.account("web")
+	f.service("web", "192.0.2.1", "app: web", "{name: http, port: 80, targetPort: absent}, {name: admin, port: 81, targetPort: gossip}")
+	f.pod("web-1", "127.0.1.1", "app: web", "web", "web")
+	none := f.pod("none", "127.0.1.2", "app: web", "web", "web")
+	f.update(none, func() { none.Spec.Containers = []corev1.Container{{Name: "app"}} })
+	f.expect(webBinding, "service web HTTP admin=0/TCP http=0/HTTP", "frontend web [192.0.2.1] web 80= 81=admin",
+		"instance web/web-1 127.0.1.1:0 map[admin:7000] sidecar=15008 a PASSING")
+	f.expectEvent("InvalidPort The pod is not registered")
+}
