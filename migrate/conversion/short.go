@@ -22,6 +22,11 @@ type serviceDocuments struct {
 	references int
 }
 
+// inConsul reports whether an instance has a name in Consul's DNS. Its routes keep naming the service, which `import consul` can fill.
+func inConsul(d *Document) bool {
+	return strings.HasSuffix(strings.TrimSuffix(d.Message.(*pb.Instance).GetAddress(), "."), ".consul")
+}
+
 // shortened returns the documents with `to` in one route of each service for whose instances it can stand.
 func shortened(documents []*Document, kept []string) []*Document {
 	services := map[string]*serviceDocuments{}
@@ -62,7 +67,7 @@ func shortened(documents []*Document, kept []string) []*Document {
 		slices.SortStableFunc(s.routes, func(a, b *Document) int { return len(nameOf(a)) - len(nameOf(b)) })
 		// `to` creates a service with the route's name. It cannot take over one that an earlier import has written.
 		i := slices.IndexFunc(s.routes, func(d *Document) bool { return services[nameOf(d)] == nil })
-		if i >= 0 && s.references == len(s.routes) {
+		if i >= 0 && s.references == len(s.routes) && !slices.ContainsFunc(s.instances, inConsul) {
 			s.shorten(s.routes[i], hashes, replaced)
 		}
 	}
@@ -75,6 +80,22 @@ func shortened(documents []*Document, kept []string) []*Document {
 		}
 	}
 	return all
+}
+
+// withServicesFile adds a service without settings if the short form leaves nothing of services.yaml. Scripts apply that
+// file by its name, and `apply` rejects a file without documents.
+func withServicesFile(short, long []*Document) []*Document {
+	inFile := func(d *Document) bool { return groupOf(d.Message) == "services" }
+	// The settings of a service with `to` are new documents, and are in the file of the route.
+	stays := func(d *Document) bool {
+		_, isService := d.Message.(*pb.Service)
+		return inFile(d) && (!isService || slices.Contains(long, d))
+	}
+	if !slices.ContainsFunc(long, inFile) || slices.ContainsFunc(short, stays) {
+		return short
+	}
+	const comment = "Unused: the backends are in `to` in routes.yaml. You can delete this file unless a script names it."
+	return append(short, &Document{Message: &pb.Service{Name: "import-placeholder"}, Comment: comment})
 }
 
 func nameOf(d *Document) string {

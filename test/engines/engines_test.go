@@ -63,11 +63,13 @@ var onBothEngines = []func(*testing.T){
 	// Ingresses
 	TestEnvoy_IngressTLS,
 	TestEnvoy_IngressTLSThroughSidecars,
+	TestEnvoy_IngressConnections, TestEnvoy_IngressPersistentAffinity, TestEnvoy_IngressConflictingCertificate, TestEnvoy_IngressSelfSigned,
 	TestEnvoy_IngressPassthroughWithoutCertificates,
 	TestEnvoy_IngressAuthentication,
 	TestEnvoy_IngressCanariesAndSnippets,
 	TestEnvoy_IngressTraffic,
 	TestEnvoy_IngressWellKnownPaths,
+	TestEnvoy_IngressEncodedPaths,
 	TestEnvoy_IngressPreflights,
 	TestEnvoy_IngressSessionCookies,
 

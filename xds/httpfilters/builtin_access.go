@@ -39,6 +39,10 @@ func builtinAccess(p ir.Policies) *pb.BuiltinAccess {
 		if x := level.GetExternal(); x != nil {
 			l.External = builtinExternal(x, p.ExternalCluster(level), nearest[n].headersBeyond(trusted[n]))
 		}
+		fetchesKeys := level.GetJwt() != nil && !policy.ProxyVerifies(level.GetJwt())
+		if level.GetExternal().GetOrigin() != "" || fetchesKeys && level.GetConsumerNamespace() != "" {
+			l.Owner = level.GetTenant() + "/" + level.GetNamespace()
+		}
 		out.Levels = append(out.Levels, l)
 	}
 	return out
@@ -72,7 +76,10 @@ func builtinAccessRules(rules []*pb.AccessRule, id identity) (all []*pb.BuiltinA
 }
 
 func builtinExternal(x *pb.ExternalAuthorization, cluster string, untrusted []string) *pb.BuiltinExternalAuthorization {
-	_, forged := takenHeaders(x)
+	credentials, forged := takenHeaders(x)
+	if x.GetDropCredentials() { // a proxy that does not know the field removes them before the check
+		forged = append(forged, credentials...)
+	}
 	settings := proto.CloneOf(x)
 	settings.Send, settings.LoginUrl = append(sentHeaders(x), "authorization"), ir.LocationTemplate(x.GetLoginUrl())
 	return &pb.BuiltinExternalAuthorization{Settings: settings, Cluster: envoyconf.EnvoyName(cluster), Remove: append(forged, untrusted...)}

@@ -42,6 +42,10 @@ type Mesh struct {
 	rulesTo map[string]map[registry.RouteKey]struct{}
 	// offers are the services for which the sidecars of other namespaces have hosts.
 	offers map[registry.ServiceKey]offer
+	// offeredAt are the offers that have each host name.
+	offeredAt map[string]map[registry.ServiceKey]struct{}
+	// callers are the namespaces that an offer to all of them reaches, sorted.
+	callers []string
 	// offersUnread is set while the tenant has a single namespace, since finding the offers takes reading every intention.
 	offersUnread bool
 	// filtered are the offers whose policies name each cluster, existing or not.
@@ -56,6 +60,9 @@ type Mesh struct {
 	regionsOf map[registry.ServiceKey][]uint32
 	// meshGateways are the gateways of other regions as of the last plan, by namespace.
 	meshGateways map[string][]*registry.InstanceView
+	// lenders are the default clusters of the other services that the sidecars of a service run as. borrowers is the reverse.
+	lenders   map[registry.ServiceKey][]string
+	borrowers map[string]map[registry.ServiceKey]struct{}
 	// queued are services that still have to be planned again, such as all services of a region whose rank changed.
 	// order lists them for planning. It may lack services that were queued later, and contain some that were planned
 	// since.
@@ -72,7 +79,8 @@ type namespace struct {
 	// collectors are the clusters that the telemetry of Envoys without a gateway goes to.
 	collectors []string
 	unmatched  *pb.Transform // see Unmatched
-	foreign    foreignHosts
+	// foreignFilters is the number of routes to other namespaces that have each cluster as a filter.
+	foreignFilters map[string]int
 }
 
 // namespaceOf returns a namespace and creates it if needed.
@@ -80,6 +88,7 @@ func (m *Mesh) namespaceOf(name string) *namespace {
 	ns := m.namespaces[name]
 	if ns == nil {
 		ns = &namespace{services: map[string]struct{}{}, rules: map[string]*rule{}, hosts: map[string]*hostRules{}, led: map[string]int{}}
+		ns.foreignFilters = map[string]int{}
 		m.namespaces[name] = ns
 	}
 	return ns
@@ -112,10 +121,13 @@ func New(tenant, region string, domains ...string) *Mesh {
 		namespaces: map[string]*namespace{},
 		rulesTo:    map[string]map[registry.RouteKey]struct{}{},
 		offers:     map[registry.ServiceKey]offer{},
+		offeredAt:  map[string]map[registry.ServiceKey]struct{}{},
 		filtered:   map[string]map[registry.ServiceKey]struct{}{},
 		pins:       map[registry.ServiceKey]map[pin]int{},
 		regions:    map[uint32]*remoteRegion{},
 		regionsOf:  map[registry.ServiceKey][]uint32{},
+		lenders:    map[registry.ServiceKey][]string{},
+		borrowers:  map[string]map[registry.ServiceKey]struct{}{},
 		queued:     map[registry.ServiceKey]struct{}{},
 
 		splitting:    map[registry.ServiceKey]struct{}{},
@@ -138,7 +150,7 @@ func plainDomains(domains []string) []string {
 // from the last view; the first step must have c.All. Services of which only the order of regions changed are queued
 // for PlanQueued, since there may be very many.
 func (m *Mesh) Step(v *registry.View, reach *plan.Reach, c registry.Changes) Diff {
-	touched := inOrder(m.touchedServices(v, c))
+	touched := m.withBorrowers(inOrder(m.touchedServices(v, c)))
 	m.joins.step(v, touched, m.now)
 	m.locateGuests(v, reach)
 	m.Queue(m.reordered(v, reach))
@@ -263,7 +275,12 @@ func (m *Mesh) Members(role Role, namespace string) []string {
 		}
 	}
 	if role == RoleSidecar {
-		names = slices.AppendSeq(names, maps.Keys(ns.foreign.led))
+		names = slices.AppendSeq(names, maps.Keys(ns.foreignFilters))
+		for k, o := range m.offers {
+			for _, r := range o.routesFrom(namespace, k) {
+				names = append(names, r.Cluster)
+			}
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -275,7 +292,7 @@ func (m *Mesh) IsMember(role Role, namespace, cluster string) bool {
 	if ns == nil {
 		return false
 	}
-	if role == RoleSidecar && ns.foreign.led[cluster] > 0 {
+	if role == RoleSidecar && (ns.foreignFilters[cluster] > 0 || m.foreignRoute(namespace, cluster) != nil) {
 		return true
 	}
 	c, ok := m.clusters[cluster]

@@ -35,7 +35,7 @@ type ingress struct {
 	// secured has the hosts under `tls`, and certificates those of its Secrets that are served.
 	secured      []string
 	certificates []*ingressCertificate
-	// withheld has those that would replace the certificate of another namespace.
+	// withheld has those that would replace the certificate of another namespace, and so serve only the hosts reserved for them.
 	withheld []*ingressCertificate
 	result   outcome
 	report   *IngressReport
@@ -52,6 +52,11 @@ func (in *ingress) note(verdict IngressVerdict, reason, format string, args ...a
 	}
 }
 
+// classNamedBy returns the class of an Ingress, or nothing. As in ingress-nginx, the field wins over the annotation.
+func classNamedBy(o *object) string {
+	return cmp.Or(o.spec.get("ingressClassName").value(), o.root.get("metadata", "annotations", "kubernetes.io/ingress.class").value())
+}
+
 func (c *cluster) addIngresses(classes, ingresses []*object) {
 	for _, class := range classes {
 		if class.spec.get("controller").value() != c.Controller {
@@ -59,7 +64,7 @@ func (c *cluster) addIngresses(classes, ingresses []*object) {
 		}
 		isDefault := class.root.get("metadata", "annotations", "ingressclass.kubernetes.io/is-default-class").value() == "true"
 		own := slices.DeleteFunc(slices.Clone(ingresses), func(o *object) bool {
-			name := o.root.get("metadata", "annotations", "kubernetes.io/ingress.class").or(o.spec.get("ingressClassName").value())
+			name := classNamedBy(o)
 			return name != class.Name && (name != "" || !isDefault) || c.out.Statuses[o.Reference] != nil
 		})
 		if _, hasAddress := c.classService(class); len(own) == 0 && !hasAddress {
@@ -85,6 +90,9 @@ func (c *cluster) serveIngresses(g *ingressGateway, objects []*object) {
 		if in.settings.canary != nil {
 			c.addCanary(g, in)
 		}
+	}
+	if len(g.listed) == 0 {
+		c.addSelfSigned(g)
 	}
 	if len(g.secure.port.GetCertificates()) > 0 {
 		g.message.Listeners = append(g.message.Listeners, g.secure.port)
@@ -145,7 +153,7 @@ func (c *cluster) newIngressGateway(class *object) *ingressGateway {
 	}
 	g := &ingressGateway{served: c.newServed(class, c.Namespace, class.Name+"-ingress", class.Name, k)}
 	g.secured, g.wildcards, g.hosts = map[string]bool{}, map[[2]string]bool{}, map[string]*ingressHost{}
-	g.claims = map[string]*ingressCertificate{}
+	g.claims, g.reserved = map[string]*ingressCertificate{}, map[string]*ingressCertificate{}
 	listen := func(protocol string, number uint32) *listener {
 		l := &listener{hostname: "*", protocol: protocol, Port: Port{Number: number}, parent: &g.parent}
 		l.port, g.ports[l.Port] = &pb.GatewayListener{Name: c.portName(l), Port: number, Protocol: protocols[protocol].served}, []*listener{l}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -60,13 +61,14 @@ type annotations struct {
 	forwardedPrefix        *pb.MessageChange
 	redirect               *pb.Redirect
 	timeouts               *pb.Timeouts
+	connectTimeout         *durationpb.Duration
 	transform              *pb.Transform
 	resilience             *pb.Resilience
 	access                 *pb.Access
 	mirror                 *pb.Mirror
 	errorSource            *pb.PageSource
 	responseHeaders        *pb.MessageChange
-	sessionCookie          *pb.MessageChange
+	sessionCookie          *sessionCookie
 	tls                    *pb.ConnectionTLS
 	basic                  *pb.BasicAuth
 	external               *externalCheck

@@ -104,7 +104,6 @@ func (c *cluster) applyParameters(g *ingressGateway, p *ingressParameters) {
 		return
 	}
 	secret := Reference{Kind: "Secret", Namespace: namespace, Name: name}
-	g.namesSecret = true
 	chosen, err := c.chooseCertificate(g.served, secret, anyChain)
 	if err != nil {
 		c.warn(g.Reference, "InvalidCertificateRef", "defaultCertificate: %v", err)
@@ -143,6 +142,9 @@ func (g *ingressGateway) forwardingPolicy() *pb.Transform {
 func unlessScheme(m *match, scheme string) *match {
 	narrower := *m
 	narrower.conditions = proto.CloneOf(m.conditions)
+	if other, ok := m.conditions.GetExcept().GetHeaderPatterns()["x-forwarded-proto"]; ok { // it comes from a snippet
+		scheme += "|(?:" + other + ")"
+	}
 	except := &pb.RouteExceptions{HeaderPatterns: map[string]string{"x-forwarded-proto": scheme}}
 	proto.Merge(narrower.conditions, &pb.RouteMatch{Except: except})
 	return &narrower

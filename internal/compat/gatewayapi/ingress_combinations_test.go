@@ -45,6 +45,10 @@ func TestIngress_Combinations(t *testing.T) {
 		secret("wild, namespace: b", ca.Issue(testca.Names("*.y.test"))) + secret("own, namespace: b", ca.Issue(testca.Names("b.x.test"))) +
 		secret("stage, namespace: b", ca.Issue(testca.Names("b.x.test", "a.x.test")))
 	root, wild := below("/"), withTLSFor("a.x.test", "wild", "a.x.test")
+	many := "allowlist-source-range="
+	for n := range 70 {
+		many += fmt.Sprintf("10.0.%d.0/24,", n)
+	}
 	plainY := annotated("a", withHost("a.y.test", root))
 	oldPrefix := func(s string) string { return strings.Replace(s, "nginx.ingress.", "ingress.", 1) }
 	for _, c := range []struct {
@@ -75,9 +79,18 @@ func TestIngress_Combinations(t *testing.T) {
 		{"both prefixes", oldPrefix(annotated("a", root, "use-regex=true", "use-regex=true")), "u", nil, ""},
 		{
 			"certificate for another's host", annotated("a", wild) + annotated("b, namespace: b", withTLSFor("b.x.test", "stage", "b.x.test")),
-			"ud",
+			"uu",
 			answers{"b.x.test/": "308 https://b.x.test/"},
-			`!certificate:"stage|certificate:"wild|CertificateConflict`,
+			`" hosts:"b.x.test"} normalize|certificate:"wild|!CertificateConflict`,
+		},
+		{
+			"certificate for a shared host", annotated("a", wild) + annotated("b, namespace: b", withTLSFor("a.x.test", "stage", "a.x.test")),
+			"ud", nil, `!certificate:"stage|certificate:"wild|CertificateConflict`,
+		},
+		{"ExternalName", annotated("a", strings.Replace(root, "web", "outside", 1)), "u", nil, `service:"outside"`},
+		{
+			"ExternalName on loopback", manifest("Service", "local", "type: ExternalName, externalName: 127.0.0.1") +
+				annotated("a", strings.Replace(root, "web", "local", 1)), "d", answers{"/": "503"}, "",
 		},
 		{
 			"certificate beside a wildcard", annotated("a", wild) + annotated("b, namespace: b", withTLSFor("b.x.test", "own", "b.x.test")),
@@ -105,8 +118,8 @@ func TestIngress_Combinations(t *testing.T) {
 			answers{"a.y.test/": "308 https://a.y.test/"},
 			"",
 		},
-		{"no certificate", annotated("a", withTLSFor("a.test", "", "a.test")), "d", answers{"/": "308 https://a.test/"}, "NoCertificate"},
-		{"forced without one", annotated("a", root, "force-ssl-redirect=true"), "d", answers{"/": "308 https://a.test/"}, "closed port"},
+		{"no certificate", annotated("a", withTLSFor("a.test", "", "a.test")), "u", answers{"/": "308 https://a.test/"}, "self-signed"},
+		{"forced without one", annotated("a", root, "force-ssl-redirect=true"), "u", answers{"/": "308 https://a.test/"}, "port:443"},
 		{
 			"missing certificate", annotated("a", withTLSFor("a.test", "", "a.test")) + annotated("b", withTLSFor("a.test", "gone", "a.test")),
 			"ud",
@@ -118,6 +131,8 @@ func TestIngress_Combinations(t *testing.T) {
 				annotated("b, namespace: b", root, "server-alias=c.test"), "ud", answers{"c.test/": "a /"}, "",
 		},
 		{"harmless values", annotated("a", root, "whitelist-source-range=", "secure-backends=false"), "u", answers{"/": "a /"}, ""},
+		{"long allowlist", annotated("a", root, many), "u", nil, `clients:"10.0.0.0/24"|allow:{clients:"10.0.64.0/24"`},
+		{"long allowlist or a password", annotated("a", root, many, basic, users, either), "c", answers{"/": "403"}, ""},
 		{"empty allowlist", annotated("a", root, "allowlist-source-range="), "c", answers{"/": "403"}, ""},
 		{"asterisk", annotated("a", root) + annotated("b", starting("/*")), "ud", answers{"/x": "a /x", "/*x": "b /*x"}, ""},
 		{"protected asterisk", annotated("a", root) + annotated("b", starting("/b/*"), office), "uc", answers{"/b/x": "403"}, ""},
@@ -165,7 +180,7 @@ func TestIngress_PoliciesWin(t *testing.T) {
 		annotation, lost string
 		policy           proto.Message
 	}{
-		{"enable-cors=true", `origins:"*"`, &pb.Transform{Cors: &pb.Cors{Origins: []string{"https://app.test"}}}},
+		{"enable-cors=true", `key:"access-control-allow-origin" value:"*"`, &pb.Transform{Cors: &pb.Cors{Origins: []string{"https://app.test"}}}},
 		{"affinity=cookie", "INGRESSCOOKIE", &pb.Resilience{Balance: &pb.Balance{Hash: &pb.Hash{Cookie: "x"}}}},
 		{"proxy-next-upstream=off", "attempts:0", &pb.Resilience{Retry: &pb.Retry{Attempts: proto.Uint32(2)}}},
 		{"proxy-read-timeout=77", "seconds:77", &pb.Resilience{Timeouts: &pb.Timeouts{Idle: seconds(5)}}},

@@ -32,15 +32,20 @@ func (a *annotations) networks(names ...string) (list []string) {
 	return list
 }
 
+// clientRules returns as many rules as it takes to list some networks.
+func clientRules(networks []string) (all []*pb.AccessRule) {
+	const perRule = 64
+	for part := range slices.Chunk(networks, perRule) {
+		all = append(all, &pb.AccessRule{Clients: part})
+	}
+	return all
+}
+
 func (a *annotations) readSourceRanges() {
 	// The listeners normalize slashes, so a host need not reject %2F.
 	access := &pb.Access{LiteralPaths: true}
-	if allowed := a.networks("allowlist-source-range", "whitelist-source-range"); len(allowed) > 0 {
-		access.Allow = []*pb.AccessRule{{Clients: allowed}}
-	}
-	if denied := a.networks("denylist-source-range"); len(denied) > 0 {
-		access.Deny = []*pb.AccessRule{{Clients: denied}}
-	}
+	access.Allow = clientRules(a.networks("allowlist-source-range", "whitelist-source-range"))
+	access.Deny = clientRules(a.networks("denylist-source-range"))
 	if len(access.GetAllow())+len(access.GetDeny()) > 0 && a.accepts("a source-range annotation", access) {
 		a.access = access
 	}
@@ -62,10 +67,13 @@ func (a *annotations) readLimits() {
 		a.limits = append(a.limits, rates)
 	}
 	open := &pb.ConnectionLimit{Max: a.number("limit-connections", 0), Key: byClient}
+	if !a.cluster.Upgrading {
+		open.Status = rates.GetStatus()
+	}
 	connections := &pb.Limit{Scope: pb.LimitScope_LIMIT_SCOPE_GLOBAL, Connections: open}
 	if open.GetMax() > 0 && a.accepts("limit-connections", connections) {
 		a.limits = append(a.limits, connections)
-		a.differs("limit-connections", "all proxies count together, and a request above the limit receives status 429")
+		a.differs("limit-connections", "all proxies count together")
 	}
 	paths := 0
 	for _, f := range a.in.spec.get("rules").items() {
@@ -120,9 +128,11 @@ func (a *annotations) readBodies() {
 
 // readTimeouts makes the longer of the two timeouts that of a request on which no data flows.
 func (a *annotations) readTimeouts() {
-	const usual, toConnect = 60, 2
-	if a.number("proxy-connect-timeout", toConnect) != toConnect {
-		a.differs("proxy-connect-timeout", "each attempt to connect to a pod ends after 2 seconds")
+	const usual, toConnect, longest = 60, "proxy-connect-timeout", 3600 // the kernel gives up much earlier
+	if n := a.number(toConnect, 0); n == 0 {
+		a.taken[toConnect] = false
+	} else if a.available(toConnect) {
+		a.connectTimeout = seconds(min(n, longest))
 	}
 	read, send := a.number("proxy-read-timeout", 0), a.number("proxy-send-timeout", 0)
 	if read == 0 && send == 0 {

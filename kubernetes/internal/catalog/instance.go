@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/kubernetes/internal/inject"
 	"supercluster/registry"
+	"supercluster/registry/intention"
 	"supercluster/registry/valid"
 )
 
@@ -39,22 +40,26 @@ func (b *builder) addInstance(service string, m member, all ports, ready bool) {
 		Port: all[0].on(m), Ports: map[string]uint32{}, Metadata: b.metadata(pod), Draining: pod.DeletionTimestamp != nil,
 		Checks: []*pb.Check{{Id: CheckID, Type: pb.CheckType_CHECK_TYPE_EXTERNAL}},
 	}
-	if in.Port == 0 {
-		b.Plan.Warn(pod, InvalidPort, "The pod is not registered, because it has no port named %s, which is the default port of %s", &all[0].target, service)
-		return
-	}
 	for _, p := range all {
 		if number := p.on(m); p.name != "" && number != 0 {
 			in.Ports[p.name] = number
 		}
+	}
+	if in.Port == 0 && (len(in.Ports) == 0 || !b.SharesSidecars) {
+		b.Plan.Warn(pod, InvalidPort, "The pod is not registered, because it has no port named %s, which is the default port of %s", &all[0].target, service)
+		return
 	}
 	if identity := inject.RunsAs(pod); identity != "" {
 		in.SidecarPort = inject.SidecarPort
 		if identity != service {
 			in.Identity = identity
 		}
-		if identity != service && b.deselected(m) {
+		switch {
+		case identity == service:
+		case b.deselected(m):
 			in.Metadata[registry.DeselectedMetadata] = identity
+		case identity == "default" || slices.Contains(b.Plan.Bound, pod):
+			in.Metadata[intention.StandInMetadata] = identity
 		}
 	}
 	b.Plan.Instances = append(b.Plan.Instances, Instance{in, pod, ready})
@@ -69,7 +74,7 @@ func isReady(pod *corev1.Pod) bool {
 func (b *builder) metadata(pod *corev1.Pod) map[string]string {
 	out := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(pod.Labels)) {
-		if len(key) <= maxLabelKey && len(out) < maxLabels && key != registry.DeselectedMetadata {
+		if len(key) <= maxLabelKey && len(out) < maxLabels && key != registry.DeselectedMetadata && key != intention.StandInMetadata {
 			out[key] = pod.Labels[key]
 		}
 	}

@@ -180,14 +180,6 @@ func (d *demands) Resolve(s *corev1.Service, b gatewayapi.Backend) (service, por
 	return target.Service, target.Port
 }
 
-// affected returns the namespace of an EndpointSlice if gateways may use it.
-func (d *demands) affected(_ context.Context, slice kube.Object) []ctrl.Request {
-	if demand := d.of(slice.GetNamespace()); !demand.partial && len(demand.Backends) == 0 {
-		return nil
-	}
-	return []ctrl.Request{requestFor(slice.GetNamespace())}
-}
-
 // planBackends adds the Services that gateways use to the plan.
 func (p *pass) planBackends(ctx context.Context) error {
 	used := map[string][]catalog.ServicePort{}
@@ -200,6 +192,7 @@ func (p *pass) planBackends(ctx context.Context) error {
 		}
 	}
 	if len(used) == 0 {
+		p.answers = nil
 		return nil
 	}
 	var list discoveryv1.EndpointSliceList
@@ -211,15 +204,18 @@ func (p *pass) planBackends(ctx context.Context) error {
 		name := list.Items[i].Labels[discoveryv1.LabelServiceName]
 		endpoints[name] = append(endpoints[name], &list.Items[i])
 	}
-	var backends []catalog.Backend
+	var backends, external []catalog.Backend
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		service := &corev1.Service{}
-		if err := p.cache.Get(ctx, kube.ObjectKey{Namespace: p.in.Name, Name: name}, service); err == nil {
+		if err := p.cache.Get(ctx, kube.ObjectKey{Namespace: p.in.Name, Name: name}, service); err == nil &&
+			service.Spec.Type == corev1.ServiceTypeExternalName {
+			external = append(external, catalog.Backend{Service: service, Used: used[name]})
+		} else if err == nil {
 			backends = append(backends, catalog.Backend{Service: service, Used: used[name], Slices: endpoints[name]})
 		} else if kube.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
-	p.plan.AddBackends(p.Tenant, p.owner(), backends)
+	p.plan.AddBackends(p.Tenant, p.owner(), append(backends, p.externalBackends(ctx, external)...))
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"time"
@@ -59,6 +60,7 @@ func run(ctx context.Context, s *settings) error {
 	defer region.close()
 	r := &reconciler{
 		settings: s, region: region, cache: manager.GetCache(), live: live, recorder: manager.GetEventRecorder("supercluster.io/controller"), now: time.Now,
+		lookUp: net.DefaultResolver.LookupNetIP,
 		fetch: func(ctx context.Context, path string) ([]byte, error) {
 			return raw.RESTClient().Get().AbsPath(path).DoRaw(ctx)
 		},
@@ -95,10 +97,11 @@ func (r *reconciler) addWebhooks(manager ctrl.Manager, certificate *admit.Certif
 	server := manager.GetWebhookServer()
 	injector := &admit.Injector{
 		Config: r.Config, Cache: manager.GetCache(), Live: manager.GetAPIReader(), ServiceWait: time.Second,
-		Granted: r.nameIsGranted, Taken: r.nameIsTaken,
+		Granted: r.nameIsGranted, Taken: r.nameIsTaken, Upgraded: r.isUpgraded,
 	}
 	server.Register("/inject", &admission.Webhook{Handler: injector})
 	server.Register("/verify", &admission.Webhook{Handler: admission.HandlerFunc(admit.Verify)})
+	server.Register("/verify-service", &admission.Webhook{Handler: admit.ServiceVerifier{Live: manager.GetAPIReader(), Joins: r.joins}})
 	// The manager starts the certificate's loop after the webhook server, and once the caches are filled.
 	ready := func(*http.Request) error {
 		_, err := certificate.Get(nil)
