@@ -91,6 +91,7 @@ health:
   allow-link-local: true
 federation:
   copies: false
+  host-group: true
 limits:
   read-rate: 500000
   write-rate: 200000
