@@ -3,7 +3,6 @@ package xds
 import (
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -89,13 +88,9 @@ func (p *publisher) outboundGroupOf(b *batch, mesh *ir.Mesh, ks *kindState, in r
 		membership{resources.Cluster, g.wildcards[resources.Cluster], g.table.PassName(), true})
 	p.hosts(b, g.table.HasCluster, hosts, g.wildcards[resources.VirtualHost], []string{outbound.OtherHost}, g.table.Host)
 	p.stepDestinations(b, mesh, ks, g, outbound.Change{
-		All: true, Diffs: []ir.Diff{{Hosts: []ir.HostsChange{mesh.Everything(in.Namespace)}}}, Frontends: frontendsOf(p.view, in.Tenant),
+		All: true, Diffs: []ir.Diff{{Hosts: []ir.HostsChange{mesh.Everything(in.Namespace)}}}, Lookups: outbound.NewLookups(p.view, in.Tenant),
 	})
 	return g, nil
-}
-
-func frontendsOf(v *registry.View, tenant string) func() []addressing.Destination {
-	return sync.OnceValue(func() []addressing.Destination { return addressing.Frontends(v, tenant) })
 }
 
 // leaveOutbound drops the resources that no other sidecar uses.
@@ -127,7 +122,7 @@ func (p *publisher) stepOutbound(b *batch, mesh *ir.Mesh, ks *kindState, c regis
 	if s == nil {
 		return
 	}
-	change := outbound.Change{All: c.All, Diffs: diffs, Locals: s.locals.Step(p.view, c), Frontends: frontendsOf(p.view, s.tenant)}
+	change := outbound.Change{All: c.All, Diffs: diffs, Locals: s.locals.Step(p.view, c), Lookups: outbound.NewLookups(p.view, s.tenant)}
 	_, change.Addresses = c.Addresses[s.tenant]
 	for _, g := range s.groups {
 		all := p.stepDestinations(b, mesh, ks, g, change)

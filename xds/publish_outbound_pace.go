@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"supercluster/internal/mesh/addressing"
 	"supercluster/xds/internal/outbound"
 )
 
@@ -58,7 +59,9 @@ func (p *publisher) flushOutbound(now time.Time) time.Time {
 	p.stepDestinations(&b, t.mesh, ks, g, outbound.Change{Flush: true})
 	clear(g.shared)
 	for caller := range g.callers {
-		p.buildOutboundListener(&b, g, caller)
+		if g.table.Flushed(addressing.OutboundOf(p.view, g.in.Service(caller.Service))) {
+			p.buildOutboundListener(&b, g, caller)
+		}
 	}
 	p.stats.changed.Add(uint64(p.cache.publish(ks.tenant, b)))
 	return now

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/workload"
 	"supercluster/xds/naming"
@@ -165,7 +166,7 @@ func (s *step) offer(k registry.ServiceKey) {
 	if now.everyone || now.pods {
 		now.namespaces = m.callers
 	}
-	m.routeOffer(s.view, k, &now, old.common)
+	s.routeOffer(k, &now, old.common)
 	for _, namespace := range old.namespaces {
 		if _, still := slices.BinarySearch(now.namespaces, namespace); !still {
 			s.noteForeign(namespace, old.routesFrom(namespace, k), nil)
@@ -184,12 +185,12 @@ func (s *step) offer(k registry.ServiceKey) {
 
 // routeOffer adds the routes to an offer, and what they imply. It keeps the common routes from before if they are the same,
 // since the hosts that were built from them stay.
-func (m *Mesh) routeOffer(v *registry.View, k registry.ServiceKey, o *offer, before []Route) {
+func (s *step) routeOffer(k registry.ServiceKey, o *offer, before []Route) {
 	if len(o.namespaces) == 0 {
 		return
 	}
 	from := func(namespace string) []Route {
-		routes := m.foreignRoutes(v, namespace, k)
+		routes := s.mesh.foreignRoutes(s.view, namespace, k)
 		for n := range routes {
 			routes[n].Uninvited = !o.everyone && !slices.Contains(o.invited, namespace)
 		}
@@ -199,14 +200,19 @@ func (m *Mesh) routeOffer(v *registry.View, k registry.ServiceKey, o *offer, bef
 		o.common = before
 	}
 	for _, r := range o.common {
-		o.domains = append(o.domains, m.domainsIn(noNamespace, r.Cluster)...)
+		o.domains = append(o.domains, s.mesh.domainsIn(noNamespace, r.Cluster)...)
 	}
+	// Firewalls and limits contain the name of the caller's namespace.
+	named := slices.ContainsFunc(o.common, func(r Route) bool { return r.Policies.WAF != nil || r.Policies.Limit != nil })
 	for _, namespace := range o.namespaces {
 		if namespace == k.Namespace {
 			continue
 		}
-		routes := from(namespace)
-		if !slices.EqualFunc(routes, o.common, Route.Same) {
+		routes, own := o.common, named || slices.Contains(o.invited, namespace) || s.hasPolicies(namespace)
+		if own {
+			routes = from(namespace)
+		}
+		if own && !slices.EqualFunc(routes, o.common, Route.Same) {
 			if o.special == nil {
 				o.special = map[string][]Route{}
 			}
@@ -220,6 +226,22 @@ func (m *Mesh) routeOffer(v *registry.View, k registry.ServiceKey, o *offer, bef
 			}
 		}
 	}
+}
+
+// hasPolicies reports whether a policy for requests targets a whole namespace.
+func (s *step) hasPolicies(namespace string) bool {
+	has, known := s.withPolicies[namespace]
+	if !known {
+		has = slices.ContainsFunc(RouteKinds(), func(kind record.Kind) bool {
+			_, ok := s.view.TrafficPolicyFor(kind, namespaceTarget(registry.NamespaceOf(s.mesh.tenant, namespace)))
+			return ok
+		})
+		if s.withPolicies == nil {
+			s.withPolicies = map[string]bool{}
+		}
+		s.withPolicies[namespace] = has
+	}
+	return has
 }
 
 // foreignRoutes returns a route to each port of a service, with the policies of a route from another namespace.

@@ -20,6 +20,8 @@ type step struct {
 	namespaces map[string]*hostsChange
 	// pinned are services of which routes began or ceased to ask for the endpoints of one region.
 	pinned map[registry.ServiceKey]struct{}
+	// withPolicies caches hasPolicies.
+	withPolicies map[string]bool
 }
 
 // hostsChange collects a HostsChange.

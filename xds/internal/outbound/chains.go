@@ -4,10 +4,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
-	"strconv"
 
 	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	matcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
@@ -48,50 +46,28 @@ type ipRule struct {
 	action   *onMatch
 }
 
-// chains collects the filter chains other than httpChain, and the errors of building them.
+// chains collects filter chains, and the errors of building them.
 type chains struct {
 	list []*listenerv3.FilterChain
 	err  error
 }
 
-// match adds the chains of a table, and returns the matcher that selects one. Envoy tries the port with
-// the address, then the address alone, and then the policy for other destinations.
-func (c *chains) match(t *Table, policy addressing.Outbound) *matcherv3.Matcher {
-	c.list = append(c.list, &listenerv3.FilterChain{Name: closedChain})
-	c.forward(plainChain, t.PassName(), once)
-	rules := map[uint16][]ipRule{0: {{unreachable, c.named(closedChain)}}}
-	for _, to := range slices.SortedFunc(maps.Keys(t.addresses), target.compare) {
-		addresses := t.permitted(to, policy)
-		if len(addresses) == 0 {
-			continue
-		}
-		action := c.target(t, to)
-		byPort := map[uint16][]netip.Prefix{}
-		for _, a := range addresses {
-			byPort[a.Port()] = append(byPort[a.Port()], netip.PrefixFrom(a.Addr(), a.Addr().BitLen()))
-		}
-		for number, networks := range byPort {
-			rules[number] = append(rules[number], ipRule{networks, action})
-		}
-	}
-	anyPort := c.byIP(&networkv3.DestinationIPInput{}, rules[0], c.outside(t, policy))
-	delete(rules, 0)
-	ports := map[string]*onMatch{}
-	for number, list := range rules {
-		ports[strconv.Itoa(int(number))] = c.byIP(&networkv3.DestinationIPInput{}, list, nil)
-	}
-	return exactly(c.extension("port", &networkv3.DestinationPortInput{}), ports, anyPort).GetMatcher()
-}
-
 // permitted returns the addresses of a target that an outbound policy lets a sidecar call. A service of another
 // namespace is exempt from the policy only through an intention.
 func (t *Table) permitted(to target, policy addressing.Outbound) []netip.AddrPort {
-	if p := t.ports[to.cluster]; !policy.Deny || p == nil || !p.direct.Uninvited {
+	if t.exempt(to, policy) {
 		return t.addresses[to]
 	}
-	return slices.DeleteFunc(slices.Clone(t.addresses[to]), func(a netip.AddrPort) bool {
-		return !slices.ContainsFunc(policy.Networks, func(n netip.Prefix) bool { return n.Contains(a.Addr()) })
-	})
+	return slices.DeleteFunc(slices.Clone(t.addresses[to]), func(a netip.AddrPort) bool { return !allows(policy, a) })
+}
+
+func (t *Table) exempt(to target, policy addressing.Outbound) bool {
+	p := t.ports[to.cluster]
+	return !policy.Deny || p == nil || !p.direct.Uninvited
+}
+
+func allows(policy addressing.Outbound, a netip.AddrPort) bool {
+	return slices.ContainsFunc(policy.Networks, func(n netip.Prefix) bool { return n.Contains(a.Addr()) })
 }
 
 // target returns the action for the addresses of a target.
@@ -158,7 +134,7 @@ func (c *chains) byIP(input proto.Message, rules []ipRule, otherwise *onMatch) *
 		}
 	}
 	if len(list.GetMatchers()) > 0 {
-		otherwise = nested(&matcherv3.Matcher{OnNoMatch: otherwise, MatcherType: &matcherv3.Matcher_MatcherList_{MatcherList: list}})
+		otherwise = inList(list, otherwise)
 	}
 	return exactly(ip, single, otherwise)
 }
@@ -186,9 +162,17 @@ func exactly(input *xdscorev3.TypedExtensionConfig, actions map[string]*onMatch,
 	if len(actions) == 0 {
 		return otherwise
 	}
+	return inMap(input, &matcherv3.Matcher_MatcherTree_MatchMap{Map: actions}, otherwise)
+}
+
+func inMap(input *xdscorev3.TypedExtensionConfig, actions *matcherv3.Matcher_MatcherTree_MatchMap, otherwise *onMatch) *onMatch {
 	return nested(&matcherv3.Matcher{OnNoMatch: otherwise, MatcherType: &matcherv3.Matcher_MatcherTree_{MatcherTree: &matcherv3.Matcher_MatcherTree{
-		Input: input, TreeType: &matcherv3.Matcher_MatcherTree_ExactMatchMap{ExactMatchMap: &matcherv3.Matcher_MatcherTree_MatchMap{Map: actions}},
+		Input: input, TreeType: &matcherv3.Matcher_MatcherTree_ExactMatchMap{ExactMatchMap: actions},
 	}}})
+}
+
+func inList(list *matcherv3.Matcher_MatcherList, otherwise *onMatch) *onMatch {
+	return nested(&matcherv3.Matcher{OnNoMatch: otherwise, MatcherType: &matcherv3.Matcher_MatcherList_{MatcherList: list}})
 }
 
 func nested(m *matcherv3.Matcher) *onMatch {

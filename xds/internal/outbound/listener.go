@@ -2,6 +2,8 @@ package outbound
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"net/netip"
 	"slices"
@@ -86,44 +88,52 @@ type Common struct {
 	plain   *Common // see resources.Resource.Plain
 }
 
-func commonOf(l *listenerv3.Listener) (*Common, error) {
-	r, err := resources.Encode(resources.Listener, string(Role), l)
+// common encodes a listener. Its address and filter chains are the fields with the lowest numbers, so rest follows them.
+func (a *assembly) common(address *corev3.Address, m *Manager, rest *listenerv3.Listener) (*Common, error) {
+	head, err := envoyconf.Pack(&listenerv3.Listener{Address: address, FilterChains: []*listenerv3.FilterChain{m.chain}})
 	if err != nil {
 		return nil, err
 	}
-	return &Common{version: r.Version, packed: slices.Clone(s2.Encode(nil, r.Message)), size: len(r.Message)}, nil
+	a.message = append(append(a.message[:0], head.GetValue()...), a.chains...)
+	if a.message, err = (proto.MarshalOptions{Deterministic: true}).MarshalAppend(a.message, rest); err != nil {
+		return nil, err
+	}
+	a.packed = s2.Encode(a.packed[:cap(a.packed)], a.message)
+	sum := sha256.Sum256(a.message)
+	return &Common{version: binary.BigEndian.Uint64(sum[:]), packed: slices.Clone(a.packed), size: len(a.message)}, nil
 }
 
 // after returns the message behind a prefix.
 func (c *Common) after(prefix []byte) []byte {
 	message := make([]byte, len(prefix)+c.size)
 	if _, err := s2.Decode(message[copy(message, prefix):], c.packed); err != nil {
-		panic(err) // commonOf has encoded it
+		panic(err) // assembly.common has encoded it
 	}
 	return message
 }
 
 // Listener builds the common part of the listeners with a policy.
 func (t *Table) Listener(m *Manager, policy addressing.Outbound) (*Common, error) {
-	var c chains
-	l := resources.TCPListener("", listen4, corev3.TrafficDirection_OUTBOUND)
-	l.FilterChainMatcher = c.match(t, policy)
+	a := assemblies.Get().(*assembly)
+	defer assemblies.Put(a)
+	matcher, errMatch := a.match(t, policy)
 	original, err := envoyconf.Pack(&originalv3.OriginalDst{})
-	if err := errors.Join(err, c.err); err != nil {
+	if err := errors.Join(err, errMatch); err != nil {
 		return nil, err
 	}
+	l := resources.TCPListener("", listen4, corev3.TrafficDirection_OUTBOUND)
+	address := l.GetAddress()
+	l.Address, l.FilterChainMatcher = nil, matcher
 	l.ListenerFilters = []*listenerv3.ListenerFilter{{
 		Name: "envoy.filters.listener.original_dst", ConfigType: &listenerv3.ListenerFilter_TypedConfig{TypedConfig: original},
 	}}
-	l.FilterChains = slices.Insert(c.list, 0, m.chain)
-	r, err := commonOf(l)
+	r, err := a.common(address, m, l)
 	if err != nil {
 		return nil, err
 	}
 	r.missing = m.missing
 	if m.plain != nil {
-		l.FilterChains[0] = m.plain.chain
-		r.plain, err = commonOf(l)
+		r.plain, err = a.common(address, m.plain, l)
 	}
 	return r, err
 }

@@ -52,8 +52,9 @@ type port struct {
 	// http and instanceHTTP say whether calls to the service's and to the instances' addresses are parsed as HTTP.
 	http, instanceHTTP bool
 	virtual, instances []claim
-	// templates are the clusters that have been built. Nothing else changes, since tables share ports.
+	// templates and parts are what has been built for clusters and listeners. Nothing else changes, since tables share ports.
 	templates map[target]clusterTemplate
+	parts     []*part
 }
 
 // readPort returns nil if the sidecars of the namespace cannot call the cluster by its name.

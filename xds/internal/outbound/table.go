@@ -1,15 +1,12 @@
 package outbound
 
 import (
-	"cmp"
-	"maps"
 	"net/netip"
 	"slices"
 
 	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
 	"supercluster/xds/ir"
-	"supercluster/xds/naming"
 )
 
 // Table has the destinations of the transparent sidecars of a namespace.
@@ -28,15 +25,27 @@ type Table struct {
 	hosts, clusters map[string]target
 	// stale is set if addresses lacks changes of instances.
 	stale bool
+	// pending is what resolve has to decide again.
+	pending pending
+	// moved are the addresses that targets gained or lost in the last step, if that was a flush.
+	moved []claim
 }
 
 // NewTable returns an empty table. The caller keeps locals up to date. The tables of a tenant have the same locals and shared.
 func NewTable(namespace string, locals *Locals, shared Shared) *Table {
-	return &Table{namespace: namespace, locals: locals, shared: shared, ports: map[string]*port{}}
+	return &Table{
+		namespace: namespace, locals: locals, shared: shared, ports: map[string]*port{}, remote: map[netip.Addr]bool{},
+		addresses: map[target][]netip.AddrPort{}, hosts: map[string]target{}, clusters: map[string]target{},
+	}
 }
 
 // Stale reports whether changes of instances wait for a step with Change.Flush.
 func (t *Table) Stale() bool { return t.stale }
+
+// Flushed reports whether the last step, a flush, changed an address that the listener with a policy lists.
+func (t *Table) Flushed(policy addressing.Outbound) bool {
+	return slices.ContainsFunc(t.moved, func(c claim) bool { return t.exempt(c.target, policy) || allows(policy, c.addr) })
+}
 
 // Size returns the number of addresses.
 func (t *Table) Size() (n int) {
@@ -55,8 +64,8 @@ type Change struct {
 	Flush bool
 	// Locals is the result of Locals.Step.
 	Locals []netip.Addr
-	// Frontends returns those of the tenant. It is called only if they are needed.
-	Frontends func() []addressing.Destination
+	// Lookups are those of the view. They are not needed for a flush.
+	Lookups *Lookups
 }
 
 // Update names the resources to build again. Each may be new, changed or deleted.
@@ -65,11 +74,17 @@ type Update struct {
 	Hosts, Clusters []string
 }
 
-// Step follows a change. If no address changed, as with a change of health, it reads only the changed services.
+// Step follows a change. It builds nothing for the services that did not change.
 func (t *Table) Step(v *registry.View, m *ir.Mesh, c Change) (u Update) {
 	touched, reshaped := t.touched(m, c), false
 	u.Listener = c.All || c.Flush
-	t.stale = t.stale || slices.ContainsFunc(c.Locals, func(a netip.Addr) bool { return t.remote[a] })
+	t.pending.all = c.All
+	for _, a := range c.Locals {
+		if t.remote[a] {
+			t.stale = true
+			t.pending.addAddress(a)
+		}
+	}
 	for cluster, changed := range touched {
 		before, now := t.ports[cluster], t.shared.intern(readPort(v, m, t.namespace, cluster))
 		if t.ports[cluster] = now; now == nil {
@@ -79,25 +94,41 @@ func (t *Table) Step(v *registry.View, m *ir.Mesh, c Change) (u Update) {
 			delete(t.shared, cluster)
 		}
 		reshaped = reshaped || changed
-		u.Listener = u.Listener || before != now && !before.listensLike(now)
-		t.stale = t.stale || before != nil && now != nil && !slices.Equal(before.instances, now.instances)
+		differs := before != now && !before.listensLike(now)
+		moved := before != nil && now != nil && !slices.Equal(before.instances, now.instances)
+		if differs || moved {
+			t.pending.addPort(before)
+			t.pending.addPort(now)
+		}
+		u.Listener, t.stale = u.Listener || differs, t.stale || moved
 		c.Addresses = c.Addresses || (before == nil) != (now == nil)
 	}
 	if c.All || c.Addresses {
-		u.Listener = t.readAddresses(v, c.Frontends()) || u.Listener
+		u.Listener = t.readAddresses(c.Lookups) || u.Listener
 	}
-	if !u.Listener && !reshaped {
-		return u
-	}
-	before := *t
 	if u.Listener {
-		t.resolve()
+		u.Hosts, u.Clusters = t.resolve()
 	}
-	u.Clusters = differing(before.clusters, t.clusters, func(to target) bool { return touched[to.cluster] })
-	u.Hosts = differing(before.hosts, t.hosts, func(to target) bool {
-		return touched[to.cluster] || !slices.Equal(before.addresses[to], t.addresses[to])
-	})
+	if !c.Flush {
+		t.moved = nil
+	}
+	if reshaped {
+		u.Hosts, u.Clusters = appendTouched(u.Hosts, t.hosts, touched), appendTouched(u.Clusters, t.clusters, touched)
+	}
+	slices.Sort(u.Hosts)
+	slices.Sort(u.Clusters)
+	u.Hosts, u.Clusters = slices.Compact(u.Hosts), slices.Compact(u.Clusters)
 	return u
+}
+
+// appendTouched appends the names of the resources of the ports that changed in more than their instances.
+func appendTouched(names []string, resources map[string]target, touched map[string]bool) []string {
+	for name, to := range resources {
+		if touched[to.cluster] {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // touched returns the clusters to read again. The value is set if more than the instances may have changed.
@@ -129,132 +160,24 @@ func (t *Table) touched(m *ir.Mesh, c Change) map[string]bool {
 }
 
 // readAddresses reads the frontends and virtual addresses, and reports whether any changed.
-func (t *Table) readAddresses(v *registry.View, frontends []addressing.Destination) (changed bool) {
-	var claims []claim
-	for _, d := range frontends {
-		if cluster := naming.Name(d.Service.Name, d.Service.Namespace, d.PortName); t.ports[cluster] != nil {
-			claims = appendClaims(claims, d, target{cluster: cluster})
-		} else if d.Service.Namespace == t.namespace || t.ports[naming.Name(d.Service.Name, d.Service.Namespace, "")] != nil {
-			claims = appendClaims(claims, d, target{way: refused})
+func (t *Table) readAddresses(l *Lookups) (changed bool) {
+	claims := make([]claim, 0, len(t.frontends)+1)
+	for _, f := range l.frontends() {
+		if t.ports[f.cluster] != nil {
+			claims = appendClaims(claims, f.Destination, target{cluster: f.cluster})
+		} else if f.Service.Namespace == t.namespace || t.ports[f.defaultCluster] != nil {
+			claims = appendClaims(claims, f.Destination, target{way: refused})
 		}
 	}
+	t.pending.addDifference(t.frontends, claims)
 	changed, t.frontends = !slices.Equal(t.frontends, claims), claims
 	for cluster, p := range t.ports {
-		if claims = virtualClaims(v, p.cluster); !slices.Equal(p.virtual, claims) {
+		if claims = l.virtualClaims(p.cluster); !slices.Equal(p.virtual, claims) {
+			t.pending.addDifference(p.virtual, claims)
 			moved := *p
-			moved.virtual = claims
+			moved.virtual, moved.parts = claims, nil
 			changed, t.ports[cluster] = true, t.shared.intern(&moved)
 		}
 	}
 	return changed
-}
-
-// resolve gives each address to one of its claims.
-func (t *Table) resolve() {
-	winners := map[netip.AddrPort]claim{}
-	t.stale = false
-	for _, p := range t.ports {
-		for _, c := range p.virtual {
-			winners[c.addr] = c
-		}
-	}
-	for addr, claims := range t.contenders() {
-		if _, virtual := winners[netip.AddrPortFrom(addr.Addr(), 0)]; !virtual {
-			winners[addr] = t.choose(claims)
-		}
-	}
-	for _, c := range t.frontends {
-		winners[c.addr] = c
-	}
-	t.addresses, t.hosts, t.clusters = map[target][]netip.AddrPort{}, map[string]target{}, map[string]target{}
-	for addr, c := range winners {
-		t.addresses[c.target] = append(t.addresses[c.target], addr)
-	}
-	for to, addresses := range t.addresses {
-		slices.SortFunc(addresses, netip.AddrPort.Compare)
-		parsed := t.ports[to.cluster].parses(to)
-		if parsed {
-			t.hosts[hostPrefix+t.clusterName(to)] = to
-		}
-		if to.way == mutual || to.way == plaintext && parsed {
-			t.clusters[t.clusterName(to)] = to
-		}
-	}
-}
-
-// contenders returns the claims of instances by address, and updates t.remote.
-func (t *Table) contenders() map[netip.AddrPort][]claim {
-	all := make(map[netip.AddrPort][]claim, t.Size())
-	t.remote = map[netip.Addr]bool{}
-	for _, p := range t.ports {
-		for _, c := range p.instances {
-			if c.remote {
-				t.remote[c.addr.Addr()] = true
-			}
-			if !c.remote || t.locals.count[c.addr.Addr()] == 0 {
-				all[c.addr] = append(all[c.addr], c)
-			}
-		}
-	}
-	return all
-}
-
-// choose selects one of the instances that have the same address. The address belongs to the caller's namespace,
-// or else to the one that registered it first. That of a draining instance may have been reused.
-func (t *Table) choose(claims []claim) claim {
-	if len(claims) == 1 {
-		return claims[0]
-	}
-	namespace := func(c claim) string { return t.ports[c.cluster].cluster.Service.Namespace }
-	owner := namespace(slices.MinFunc(claims, func(a, b claim) int {
-		return cmp.Or(
-			prefer(!a.draining, !b.draining),
-			prefer(namespace(a) == t.namespace, namespace(b) == t.namespace),
-			cmp.Compare(a.created, b.created),
-			a.compare(b.target))
-	}))
-	return slices.MinFunc(slices.DeleteFunc(claims, func(c claim) bool { return namespace(c) != owner }), t.compare)
-}
-
-// compare orders the instances of a namespace, so that a second registration does not remove the protection of the first.
-func (t *Table) compare(a, b claim) int {
-	p, q := t.ports[a.cluster], t.ports[b.cluster]
-	return cmp.Or(
-		prefer(!a.draining, !b.draining),
-		cmp.Compare(a.way, b.way),
-		prefer(p.forwarding.Restricted, q.forwarding.Restricted),
-		prefer(p.instanceHTTP, q.instanceHTTP),
-		prefer(!a.borrowed, !b.borrowed),
-		a.compare(b.target))
-}
-
-func (a target) compare(b target) int {
-	return cmp.Or(cmp.Compare(a.cluster, b.cluster), cmp.Compare(a.way, b.way), cmp.Compare(a.sidecar, b.sidecar))
-}
-
-// prefer orders true before false.
-func prefer(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
-}
-
-// differing returns the sorted names that only one of two sets has, or whose target changed.
-func differing(before, now map[string]target, changed func(target) bool) []string {
-	names := map[string]bool{}
-	for name := range before {
-		if _, still := now[name]; !still {
-			names[name] = true
-		}
-	}
-	for name, to := range now {
-		if _, had := before[name]; !had || changed(to) {
-			names[name] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(names))
 }
