@@ -62,6 +62,8 @@ type cluster struct {
 	forwards map[*route][]*pb.Backend
 	// causes names, for each guarded target, the first policy that cannot be applied and the reason.
 	causes map[Reference]string
+	// canaries has the Services that receive requests as a canary.
+	canaries map[Reference]bool
 }
 
 // served is a gateway and its documents.
@@ -87,7 +89,7 @@ func Translate(in *Cluster) *Output {
 		Cluster: in, out: &Output{Statuses: make(map[Reference]*Status, len(in.Objects))}, found: map[Reference]*object{}, servedAs: map[*gateway]*served{},
 		used: map[*rule][]Backend{}, backends: map[Backend]bool{}, policies: map[Reference][]*policy{}, forwards: map[*route][]*pb.Backend{},
 		protected: map[Reference]Reference{}, services: map[*rule][]Reference{}, fetched: map[Reference]map[string]any{}, resolved: map[Backend][2]string{},
-		chains: map[string]string{},
+		chains: map[string]string{}, canaries: map[Reference]bool{},
 	}
 	if in.Memory != nil {
 		c.earlierRoutes = in.Memory.routes
@@ -112,6 +114,9 @@ func Translate(in *Cluster) *Output {
 	c.out.Backends = slices.SortedFunc(maps.Keys(c.backends), func(a, b Backend) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), Port{a.Port, a.UDP}.compare(Port{b.Port, b.UDP}))
 	})
+	for _, b := range c.out.Backends {
+		c.out.Targets = append(c.out.Targets, c.targetOf(b))
+	}
 	return c.out
 }
 

@@ -57,11 +57,8 @@ func (c *cluster) resolve(r *rule, to Reference, number uint32) (*pb.Backend, *p
 		return nil, problemf("BackendNotFound", "%s has no %s port %d", to, transport, number)
 	}
 	port := Backend{Namespace: to.Namespace, Name: to.Name, Port: number, UDP: udp}
-	names := c.serviceOf(port)
-	if _, protected := c.protected[to]; protected {
-		names = c.ownServiceOf(port)
-	}
-	b := &pb.Backend{Namespace: to.Namespace, Service: names[0], Port: names[1]}
+	target := c.targetOf(port)
+	b := &pb.Backend{Namespace: to.Namespace, Service: target.Service, Port: target.PortName}
 	if valid.UnreservedLabel("", b.GetService()) != nil {
 		return nil, problemf("UnsupportedValue", "the name of %s is reserved in the registry", to)
 	}
@@ -76,6 +73,15 @@ func (c *cluster) resolve(r *rule, to Reference, number uint32) (*pb.Backend, *p
 		return b, nil
 	}
 	return c.connect(r, b, to, declared)
+}
+
+// targetOf returns the names under which routes refer to a backend.
+func (c *cluster) targetOf(b Backend) Target {
+	service, names := Reference{Kind: "Service", Namespace: b.Namespace, Name: b.Name}, c.serviceOf(b)
+	if _, protected := c.protected[service]; protected && names[0] != b.Name {
+		b.Own, names = true, c.ownServiceOf(b)
+	}
+	return Target{b, names[0], names[1], c.canaries[service]}
 }
 
 // ownServiceOf is like serviceOf, but prefers the service that the policies of a Service name to the one that it is an alias of.

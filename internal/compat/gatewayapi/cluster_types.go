@@ -76,12 +76,22 @@ type Output struct {
 	Gateways []*Gateway
 	// Backends are the ports whose endpoints the registry needs.
 	Backends []Backend
+	// Targets has the names under which the routes refer to them.
+	Targets []Target
 	// Statuses has an entry for each object that this controller is responsible for.
 	Statuses map[Reference]*Status
 	// Warnings are to be reported as events.
 	Warnings []Warning
 	// Ingresses has a report for each Ingress of this controller's classes.
 	Ingresses []*IngressReport
+}
+
+// Target is a backend with its service and named port in the registry.
+type Target struct {
+	Backend
+	Service, PortName string
+	// Canary is set if routes use the backend only while it has a ready endpoint.
+	Canary bool
 }
 
 // IngressVerdict compares the behavior of an Ingress with that under ingress-nginx. A greater one is worse.

@@ -31,8 +31,11 @@ var (
 		`^(rewrite-target|permanent-redirect|temporal-redirect)$`)
 	// optional matches those of them that ingress-nginx ignores if they are empty. It does deny access for the other source ranges.
 	optional = regexp.MustCompile(`^(whitelist-source-range|limit-.*|proxy-body-size|backend-protocol|(force-)?ssl-redirect|satisfy)$`)
-	// restrictingHost matches those of them that ingress-nginx applies to all Ingresses of a host.
-	restrictingHost = regexp.MustCompile(`^(auth-tls-.*|server-snippet|ssl-passthrough|ssl-ciphers)$`)
+	// openSnippet matches a snippet whose directives cannot decide who gets in.
+	openSnippet = regexp.MustCompile(`^(?:\s|#[^\n]*(?:\n|$)|(?:add_header|more_(?:set|clear)_headers|expires|etag|charset|server_tokens|` +
+		`(?:gzip|brotli|keepalive|proxy_buffer|proxy_busy|http2|ssl_session|ssl_stapling|sub_filter)\w*|\w+_(?:timeout|buffer_size|buffers|log)|` +
+		`client_max_body_size|ssl_(?:ciphers|protocols|prefer_server_ciphers|ecdh_curve))` +
+		`(?:\s+(?:"[^"\\]*"|'[^'\\]*'|[^\s;{}"'#\\]+))*\s*;)*$`)
 )
 
 // annotations are the settings of an Ingress that follow from the annotations of ingress-nginx.
@@ -124,13 +127,24 @@ func (a *annotations) reportUnused(key, name, value string) {
 	case off && strings.HasPrefix(name, "enable-") && restricting.MatchString(name):
 	case restricting.MatchString(name):
 		a.closed = true
-		if restrictingHost.MatchString(name) {
+		if a.guardsHost(name, value) {
 			a.hostGuard = name
 		}
 		a.in.note(IngressClosed, "NotServed", "Requests are rejected with status 403, because %s can restrict access, and %s", key, why)
 	default:
 		a.in.note(IngressDiffers, "UnsupportedAnnotation", "%s has no effect, because it %s", key, why)
 	}
+}
+
+// guardsHost reports whether ingress-nginx lets an annotation decide who reaches the other Ingresses of its hosts.
+func (a *annotations) guardsHost(name, value string) bool {
+	switch name {
+	case clientSecret:
+		return true
+	case "auth-tls-verify-client", "auth-tls-verify-depth", "auth-tls-match-cn":
+		return a.values[clientSecret] != ""
+	}
+	return name == serverSnippet && !openSnippet.MatchString(value)
 }
 
 // take passes an annotation, if the Ingress has it, to a function that reports whether it has converted the value.

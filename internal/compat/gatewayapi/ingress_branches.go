@@ -148,6 +148,7 @@ func (c *cluster) branchRule(g *ingressGateway, h *ingressHost, l location, b br
 	changeHeaders(&r.transform.Response, a.responseHeaders)
 	a.yieldToPolicies(r, l)
 	refuseCredentials(r)
+	a.allowUpgrades(r)
 	if b.snippet == nil || b.snippet.action == nil { // NGINX runs `return` before any check
 		c.guard(g, h, l, r, access, b.trusted)
 		if !b.unlimited {
@@ -156,6 +157,18 @@ func (c *cluster) branchRule(g *ingressGateway, h *ingressHost, l location, b br
 	}
 	c.use(g.served, r)
 	return r
+}
+
+// allowUpgrades lets clients switch protocols. The wildcard excludes HTTP and TLS, whose tunnels would avoid the other paths' policies.
+func (a *annotations) allowUpgrades(r *rule) {
+	forwards := r.action.GetService() != "" || len(r.action.GetBackends()) > 0
+	switch {
+	case !forwards, a.grpc, a.cluster.Upgrading:
+	case a.builtin:
+		r.action.Upgrades = []string{"*"}
+	default: // Envoy needs names, and the region warns about each route with the wildcard
+		r.action.Upgrades = []string{"derp", "spdy/3.1", "tailscale-control-protocol", "tcp"}
+	}
 }
 
 // guard adds the access policy of a rule: its addresses, and the authentication of its Ingress.

@@ -77,8 +77,7 @@ func (c *cluster) attachCanary(h *ingressHost, p ingressPath) (why string) {
 	}
 	main, a := &h.paths[at], p.in.settings
 	for _, name := range slices.Sorted(maps.Keys(a.values)) {
-		if restricting.MatchString(name) && !strings.Contains(name, "redirect") && name != "rewrite-target" &&
-			a.values[name] != main.in.settings.values[name] {
+		if a.values[name] != main.in.settings.values[name] && a.guardsCanary(name) {
 			return name + " can restrict access, and must be the same as in " + main.in.Reference.String()
 		}
 	}
@@ -90,8 +89,8 @@ func (c *cluster) attachCanary(h *ingressHost, p ingressPath) (why string) {
 	}
 	main.canary = &p
 	weight := a.canary.branches[len(a.canary.branches)-1].canary
-	if weight > 0 && weight < a.canary.total && main.in.settings.values["affinity"]+a.values["affinity"] != "" {
-		a.differs("affinity", "a session does not stay with the canary or the main Service")
+	if weight > 0 && weight < a.canary.total && main.in.settings.resilience.GetBalance().GetHash().GetPersistent() {
+		a.differs("affinity-mode", "a persistent session can move between the canary and the main Service")
 	}
 	for _, name := range []string{"affinity", "upstream-hash-by"} {
 		if a.values[name] != "" && a.values[name] != main.in.settings.values[name] {
@@ -99,6 +98,19 @@ func (c *cluster) attachCanary(h *ingressHost, p ingressPath) (why string) {
 		}
 	}
 	return ""
+}
+
+// guardsCanary reports whether an annotation of a canary, which has no effect there, may be meant to protect it.
+func (a *annotations) guardsCanary(name string) bool {
+	if name == locationSnippet || name == serverSnippet {
+		if openSnippet.MatchString(a.values[name]) {
+			return false
+		}
+		s := a.converted(snippetKey{a.values[name], name == serverSnippet})
+		return s.why != "" || slices.ContainsFunc(s.routes, snippetRoute.restricts)
+	}
+	return restricting.MatchString(name) && !strings.Contains(name, "redirect") &&
+		!slices.Contains([]string{"rewrite-target", "proxy-body-size", "ssl-ciphers"}, name)
 }
 
 func (c *cluster) isUnready(to Reference) bool {
@@ -115,6 +127,8 @@ func (c *cluster) backendsFor(r *rule, l location, weight uint32) []*pb.Backend 
 			l.canary.in.unresolved = p
 		} else if other != nil && c.isUnready(to) {
 			other = nil
+		} else if other != nil {
+			c.canaries[to] = true
 		}
 	}
 	if other != nil && weight == l.canary.in.settings.canary.total {

@@ -32,9 +32,12 @@ func (a *annotations) readClientCertificates() {
 		return
 	}
 	k := &clientCheck{required: mode == "on", passCertificate: a.flag("auth-tls-pass-certificate-to-upstream", false)}
-	a.take("auth-tls-error-page", func(value string) (ok bool) {
-		k.errorPage, ok = urlTemplate(value)
-		return value == "" || ok && strings.HasPrefix(value, "http") && a.validRedirect(&pb.Redirect{Url: k.errorPage})
+	a.take("auth-tls-error-page", func(value string) bool {
+		page, ok := urlTemplate(value)
+		if ok = ok && strings.HasPrefix(value, "http") && a.validRedirect(&pb.Redirect{Url: page}); ok {
+			k.errorPage = page
+		}
+		return ok || value == ""
 	})
 	if mode == "off" || !a.available(clientSecret) {
 		a.taken["auth-tls-verify-depth"] = true

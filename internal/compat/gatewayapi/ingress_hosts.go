@@ -119,8 +119,9 @@ func (h *ingressHost) closeUnprotected(owner string) {
 	first, guards := map[string]*ingress{}, map[*ingress]string{}
 	for _, in := range h.ingresses {
 		guards[in] = in.settings.hostGuard
-		for _, name := range []string{clientSecret, serverSnippet, sslPassthrough} {
-			if wish, ok := in.settings.hostWide[name]; ok && in.Namespace != owner && wish != h.settings[name].value {
+		for _, name := range []string{clientSecret, serverSnippet} {
+			wish, ok := in.settings.hostWide[name]
+			if ok && in.Namespace != owner && wish != h.settings[name].value && in.settings.guardsHost(name, wish) {
 				guards[in] = name
 			}
 		}

@@ -56,13 +56,13 @@ func (c *cluster) addPassthrough(g *ingressGateway, h *ingressHost) {
 	root := h.passedPath()
 	switch {
 	case strings.Contains(h.name, "*") || root < 0:
-		h.shutDown("%s requires an exact host name, and a backend for the path /", sslPassthrough)
+		h.refusePassthrough("%s requires an exact host name, and a backend for the path /", sslPassthrough)
 		return
 	case slices.ContainsFunc(h.ingresses, func(in *ingress) bool { return in.Namespace == from.Namespace && c.isProtected(in) }):
-		h.shutDown("%s would bypass the annotations or policies that protect its paths", sslPassthrough)
+		h.refusePassthrough("%s would bypass the annotations or policies that protect its paths", sslPassthrough)
 		return
 	case len(g.passed) == maxPerPort:
-		h.shutDown("an IngressClass can have %s for only %d hosts", sslPassthrough, maxPerPort)
+		h.refusePassthrough("an IngressClass can have %s for only %d hosts", sslPassthrough, maxPerPort)
 		return
 	}
 	for _, in := range h.ingresses {
@@ -79,6 +79,15 @@ func (c *cluster) addPassthrough(g *ingressGateway, h *ingressHost) {
 	b.Connection = nil
 	c.use(g.served, r)
 	g.passed = append(g.passed, &pb.Forward{Hosts: []string{h.name}, Backends: []*pb.Backend{b}})
+}
+
+// refusePassthrough closes the Ingresses that ask for passthrough. The others of the host keep their own protections.
+func (h *ingressHost) refusePassthrough(why string, args ...any) {
+	for _, in := range h.ingresses {
+		if _, asks := in.settings.hostWide[sslPassthrough]; asks {
+			h.close(in, "NotServed", why, args...)
+		}
+	}
 }
 
 // finishPassthrough adds the hosts with ssl-passthrough to the HTTPS listener. Without certificates, they get one of their own.

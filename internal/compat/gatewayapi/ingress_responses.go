@@ -32,8 +32,18 @@ func (a *annotations) readResponseHeaders() {
 		lower := strings.ToLower(attribute)
 		a.take("proxy-cookie-"+strings.TrimSuffix(lower, "="), func(value string) bool {
 			words := strings.Fields(value)
-			return value == "off" || len(words) == 2 &&
-				replace("set-cookie", attribute, words[0], words[1]) && replace("set-cookie", lower, words[0], words[1])
+			if len(words) != 2 {
+				return value == "off"
+			}
+			both := func(from, to string) bool {
+				return replace("set-cookie", attribute, from, to) && replace("set-cookie", lower, from, to)
+			}
+			if attribute == "Path=" {
+				return both(words[0], words[1])
+			}
+			// NGINX ignores a leading dot in the directive, and keeps that of the cookie.
+			from, to := strings.TrimPrefix(words[0], "."), strings.TrimPrefix(words[1], ".")
+			return both(from, to) && both("."+from, "."+to)
 		})
 	}
 	if len(strings.Fields(a.values["proxy-cookie-path"])) == 2 && len(strings.Fields(a.values["proxy-cookie-domain"])) == 2 {

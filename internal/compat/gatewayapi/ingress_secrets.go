@@ -16,7 +16,7 @@ func (a *annotations) reject(name, why string, args ...any) {
 		return
 	}
 	a.closed = true
-	if restrictingHost.MatchString(name) {
+	if a.guardsHost(name, a.values[name]) {
 		a.hostGuard = name
 	}
 	a.in.note(IngressClosed, "NotServed", "Requests are rejected with status 403, because %s cannot be applied: %s",

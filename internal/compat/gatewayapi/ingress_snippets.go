@@ -161,11 +161,7 @@ func (a *annotations) snippet(name string, ofServer bool) []snippetRoute {
 	if key.text == "" {
 		return nil
 	}
-	s := cmp.Or(a.snippets[key], a.earlierSnippets[key])
-	if s == nil {
-		s = convertSnippet(key)
-	}
-	a.snippets[key] = s
+	s := a.converted(key)
 	if s.why != "" {
 		a.reject(name, "%s", s.why)
 	}
@@ -173,6 +169,16 @@ func (a *annotations) snippet(name string, ofServer bool) []snippetRoute {
 		a.differs(name, how)
 	}
 	return s.routes
+}
+
+// converted is convertSnippet with a cache.
+func (a *annotations) converted(key snippetKey) *convertedSnippet {
+	s := cmp.Or(a.snippets[key], a.earlierSnippets[key])
+	if s == nil {
+		s = convertSnippet(key)
+	}
+	a.snippets[key] = s
+	return s
 }
 
 // convertSnippet accepts what the importer converts exactly into changes of headers, redirects and refusals.

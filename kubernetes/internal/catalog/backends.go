@@ -122,6 +122,8 @@ type Backend struct {
 	// Used has the ports that routes name. It is empty if they are unknown.
 	Used   []ServicePort
 	Slices []*discoveryv1.EndpointSlice
+	// Names are those that the routes of proxies may have for the ports.
+	Names []PortName
 }
 
 // AddBackends adds the endpoints of the ports that the mesh does not serve. A service gets all such ports of its
@@ -150,6 +152,9 @@ func (p *Plan) AddBackends(tenant, owner string, backends []Backend) {
 		slices.SortFunc(service.Ports, func(a, b *pb.Port) int { return strings.Compare(a.GetName(), b.GetName()) })
 		p.Services = append(p.Services, Definition{service, b.Service})
 		p.addEndpoints(service, b, all)
+	}
+	for _, b := range backends {
+		p.keepFormerNames(b)
 	}
 }
 
@@ -189,7 +194,7 @@ func (p *Plan) addEndpoints(service *pb.Service, b Backend, all []*corev1.Servic
 			Draining: e.terminating && !e.ready, Checks: []*pb.Check{{Id: CheckID, Type: pb.CheckType_CHECK_TYPE_EXTERNAL}},
 		}
 		for _, port := range all {
-			number := e.ports[port.Name]
+			number := b.numberIn(e, port)
 			if in.Port = cmp.Or(in.Port, number); number != 0 && port.Name != "" {
 				in.Ports[port.Name] = number
 			}

@@ -54,7 +54,8 @@ func TestController(t *testing.T) {
 		"gateway-unlisted": withGateways(testUnlistedPolicies), "gateway-unwritten": withGateways(testUnwrittenPolicy),
 		"gateway-consumers": withGateways(testConsumers), "gateway-renewal": withGateways(testBadRenewal),
 		"ingress-self-signed": withGateways(testSelfSigned), "external-names": testExternalNames,
-		"ingress-canary": withGateways(testUnreadyCanary),
+		"ingress-canary": withGateways(testUnreadyCanary), "canary-order": withGateways(testCanaryOrder),
+		"canary-patience": testCanaryPatience, "renamed-port": withGateways(testRenamedPort), "renamed-mesh-port": testRenamedMeshPort,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -132,7 +132,7 @@ func (p *pass) removeDefinitions(ctx context.Context) error {
 		wanted[d.GetName()] = true
 	}
 	for name, old := range p.have.services {
-		if wanted[name] || !p.owns(old) || p.have.shared[name] || customized(old) {
+		if wanted[name] || !p.keptSince[name].IsZero() || !p.owns(old) || p.have.shared[name] || customized(old) {
 			continue
 		}
 		current, err := p.region.registry.GetService(ctx, &pb.GetServiceRequest{Tenant: p.Tenant, Namespace: p.in.Name, Name: name, PageSize: 1, Read: latest()})

@@ -75,10 +75,12 @@ func (d *demands) Require(needs map[string]gateways.Needs, complete bool) map[st
 			d.request(namespace)
 		}
 	}
+	// Routes wait for a pass before they use a target, but not before they leave one.
+	same := func(before, now bool) bool { return before || !now }
 	for namespace, next := range needs {
 		if old := d.needs[namespace]; old.Proxies != next.Proxies || !slices.Equal(old.Accounts, next.Accounts) ||
 			!slices.Equal(old.Verifiers, next.Verifiers) || !slices.Equal(old.Visitors, next.Visitors) ||
-			!maps.Equal(old.Backends, next.Backends) {
+			!maps.Equal(old.Backends, next.Backends) || !maps.EqualFunc(old.Targets, next.Targets, same) {
 			d.request(namespace)
 		}
 	}
@@ -204,6 +206,11 @@ func (p *pass) planBackends(ctx context.Context) error {
 		name := list.Items[i].Labels[discoveryv1.LabelServiceName]
 		endpoints[name] = append(endpoints[name], &list.Items[i])
 	}
+	names := map[string][]catalog.PortName{}
+	for t := range p.demand.Targets {
+		name := catalog.PortName{Of: portOf(t.Backend), Target: catalog.Target{Service: t.Service, Port: t.PortName}}
+		names[t.Name] = append(names[t.Name], name)
+	}
 	var backends, external []catalog.Backend
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		service := &corev1.Service{}
@@ -211,7 +218,7 @@ func (p *pass) planBackends(ctx context.Context) error {
 			service.Spec.Type == corev1.ServiceTypeExternalName {
 			external = append(external, catalog.Backend{Service: service, Used: used[name]})
 		} else if err == nil {
-			backends = append(backends, catalog.Backend{Service: service, Used: used[name], Slices: endpoints[name]})
+			backends = append(backends, catalog.Backend{Service: service, Used: used[name], Slices: endpoints[name], Names: names[name]})
 		} else if kube.IgnoreNotFound(err) != nil {
 			return err
 		}

@@ -180,6 +180,9 @@ func (f *gatewayFixture) start() {
 		}
 	})
 	f.notify = func(o *unstructured.Unstructured) {
+		if o.GetKind() == "Service" || o.GetKind() == "EndpointSlice" {
+			queue.Add(requestFor(o.GetNamespace()))
+		}
 		if o.GetKind() == "Service" {
 			g.Changed(gatewayapi.Reference{Kind: "Service", Namespace: o.GetNamespace(), Name: o.GetName()})
 		}

@@ -99,7 +99,7 @@ func (p *pass) syncInstances(ctx context.Context) error {
 	if err := p.apply(ctx, additions); err != nil {
 		return err
 	}
-	return p.apply(ctx, late)
+	return p.apply(ctx, p.keepCanaries(late))
 }
 
 // successors returns, as not ready, the new instances with a sidecar that replace all those that serve now.

@@ -64,6 +64,8 @@ type state struct {
 	homeFailedAt time.Time
 	// answers has the names of the ExternalName Services that gateways use.
 	answers map[string]*answer
+	// keptSince has the canaries whose last instances wait for the routes to change.
+	keptSince map[string]time.Time
 }
 
 // pass is one reconciliation of a namespace.
@@ -132,7 +134,7 @@ func (p *pass) finish() time.Duration {
 	case !p.active && len(p.reported) == 0 && p.demand.none():
 		p.states.Delete(p.in.Name)
 		return 0
-	case waiting > len(p.have.grants), p.now().Sub(p.homeFailedAt) < homePause:
+	case waiting > len(p.have.grants), p.now().Sub(p.homeFailedAt) < homePause, len(p.keptSince) > 0:
 		return retryInterval
 	case len(p.answers) > 0:
 		return nameRefresh

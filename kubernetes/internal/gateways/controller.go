@@ -56,6 +56,8 @@ type Config struct {
 // Needs is what gateways need in a namespace, apart from their documents.
 type Needs struct {
 	Backends map[gatewayapi.Backend]bool
+	// Targets are those that proxies may use. The value is false for one that the latest routes no longer have.
+	Targets map[gatewayapi.Target]bool
 	// Proxies is set if proxies run in the namespace. Accounts are their ServiceAccounts, in sorted order.
 	Proxies  bool
 	Accounts []string

@@ -20,6 +20,8 @@ const (
 	headStart = 10 * time.Millisecond
 	// linger is how long a backend stays registered after its last route, which proxies may still have.
 	linger = 30 * time.Second
+	// handover is how long proxies get to apply the routes that no longer have a target.
+	handover = 3 * time.Second
 	// surveyInterval is the time between searches for documents in namespaces without a gateway.
 	surveyInterval = 10 * time.Minute
 )
@@ -35,6 +37,8 @@ type passes struct {
 	cleanups chan struct{}
 	// unusedSince has the registered backends. The time is zero while the region's routes may use one.
 	unusedSince map[gatewayapi.Backend]time.Time
+	// retiredAt is the same for the targets.
+	retiredAt map[gatewayapi.Target]time.Time
 	// settledAt is when the region first had all documents.
 	settledAt time.Time
 	// stalledAt is when translations began to fail, or zero.
@@ -51,7 +55,7 @@ type outcome struct {
 func newPasses(c *Controller) *passes {
 	return &passes{
 		Controller: c, writers: map[string]*writer{}, rejections: map[ref]rejection{}, cleanups: make(chan struct{}, 4),
-		unusedSince: map[gatewayapi.Backend]time.Time{},
+		unusedSince: map[gatewayapi.Backend]time.Time{}, retiredAt: map[gatewayapi.Target]time.Time{},
 	}
 }
 
@@ -95,6 +99,11 @@ func (p *passes) run(ctx context.Context) (time.Duration, error) {
 	for _, w := range p.writers {
 		if w.job == nil {
 			pause = min(pause, time.Until(w.next))
+		}
+	}
+	for _, since := range p.retiredAt {
+		if !since.IsZero() {
+			pause = min(pause, handover-time.Since(since))
 		}
 	}
 	return pause, nil
@@ -145,6 +154,7 @@ func (p *passes) needs() map[string]Needs {
 		}
 		all[b.Namespace].Backends[b] = true
 	}
+	p.addTargets(all)
 	for _, f := range *p.fleets.Load() {
 		n := all[f.Namespace]
 		// A ServiceAccount that someone else has created under the name must not receive the gateway's keys.
@@ -158,6 +168,39 @@ func (p *passes) needs() map[string]Needs {
 		}
 	}
 	return all
+}
+
+// addTargets adds the targets of the latest routes, and those of earlier routes that proxies may still have.
+func (p *passes) addTargets(all map[string]Needs) {
+	latest := map[gatewayapi.Target]bool{}
+	for _, t := range p.latest.Targets {
+		latest[t], p.retiredAt[t] = true, time.Time{}
+	}
+	for t, since := range p.retiredAt {
+		if !since.IsZero() && time.Since(since) >= handover {
+			delete(p.retiredAt, t)
+			continue
+		}
+		n := all[t.Namespace]
+		if n.Targets == nil {
+			n.Targets = map[gatewayapi.Target]bool{}
+		}
+		n.Targets[t] = latest[t]
+		all[t.Namespace] = n
+	}
+}
+
+// markUnused gives the keys that are no longer used the current time, unless they have one.
+func markUnused[K comparable](since map[K]time.Time, used []K) {
+	now := time.Now()
+	for key, at := range since {
+		if at.IsZero() {
+			since[key] = now
+		}
+	}
+	for _, key := range used {
+		since[key] = time.Time{}
+	}
 }
 
 // addVerifier lets the proxies of a fleet read the consumers that they need.
@@ -258,17 +301,10 @@ func (p *passes) publishOutcome() {
 		o.behind[namespace], settled = behind, false
 	}
 	if settled {
-		now := time.Now()
-		for b, since := range p.unusedSince {
-			if since.IsZero() {
-				p.unusedSince[b] = now
-			}
-		}
-		for _, b := range p.latest.Backends {
-			p.unusedSince[b] = time.Time{}
-		}
+		markUnused(p.unusedSince, p.latest.Backends)
+		markUnused(p.retiredAt, p.latest.Targets)
 		if p.settledAt.IsZero() {
-			p.settledAt = now
+			p.settledAt = time.Now()
 		}
 	}
 	if old := p.outcome.Swap(o); old == nil || old.translation != o.translation || !reflect.DeepEqual(old.behind, o.behind) {
