@@ -81,6 +81,18 @@ func (d Dialect) Resolver() ir.Resolver {
 	return ir.ResolverPlain
 }
 
+// dropUpgrades removes what a built-in proxy of release 0.4.0 would reject. Such proxies also lack LinksHosts.
+func (d Dialect) dropUpgrades(m *routev3.VirtualHost) {
+	if !d.Builtin || d.LinksHosts {
+		return
+	}
+	for _, r := range m.GetRoutes() {
+		if len(r.GetRoute().GetUpgradeConfigs()) > 0 {
+			r.GetRoute().UpgradeConfigs = nil
+		}
+	}
+}
+
 // Supported reports whether the dialect is that of a supported version.
 func (d Dialect) Supported() bool { return !d.before(OldestEnvoy) }
 

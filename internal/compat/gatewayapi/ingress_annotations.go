@@ -32,8 +32,9 @@ var (
 	// optional matches those of them that ingress-nginx ignores if they are empty. It does deny access for the other source ranges.
 	optional = regexp.MustCompile(`^(whitelist-source-range|limit-.*|proxy-body-size|backend-protocol|(force-)?ssl-redirect|satisfy)$`)
 	// openSnippet matches a snippet whose directives cannot decide who gets in.
-	openSnippet = regexp.MustCompile(`^(?:\s|#[^\n]*(?:\n|$)|(?:add_header|more_(?:set|clear)_headers|expires|etag|charset|server_tokens|` +
-		`(?:gzip|brotli|keepalive|proxy_buffer|proxy_busy|http2|ssl_session|ssl_stapling|sub_filter)\w*|\w+_(?:timeout|buffer_size|buffers|log)|` +
+	openSnippet = regexp.MustCompile(`^(?:\s|#[^\n]*(?:\n|$)|(?:add_header|more_(?:set|clear)_headers|expires|etag|charset|` +
+		`server_tokens|(?:gzip|brotli|keepalive|proxy_buffer|proxy_busy|http2|ssl_session|ssl_stapling|sub_filter)\w*|` +
+		`\w+_(?:timeout|buffer_size|buffers|log)|` +
 		`client_max_body_size|ssl_(?:ciphers|protocols|prefer_server_ciphers|ecdh_curve))` +
 		`(?:\s+(?:"[^"\\]*"|'[^'\\]*'|[^\s;{}"'#\\]+))*\s*;)*$`)
 )

@@ -13,8 +13,8 @@ func TestIngress_Upgrades(t *testing.T) {
 	envoy := data("ConfigMap", "own", "engine: envoy") +
 		manifest("IngressClass", "own", "controller: test, parameters: {kind: ConfigMap, namespace: default, name: own}") +
 		strings.Replace(annotated("a", below("/")), "ours", "own", 1)
-	checkTranslation(t, clusterOf(t, envoy), "u", nil, 
-`upgrades:"derp" upgrades:"spdy/3.1" upgrades:"tailscale-control-protocol" upgrades:"tcp"`)
+	checkTranslation(t, clusterOf(t, envoy), "u", nil,
+		`upgrades:"derp" upgrades:"spdy/3.1" upgrades:"tailscale-control-protocol" upgrades:"tcp"`)
 	for _, annotation := range []string{"permanent-redirect=https://b.test", "configuration-snippet=return 403;", "backend-protocol=GRPC"} {
 		checkTranslation(t, clusterOf(t, annotated("a", below("/"), annotation)), "u", nil, "!upgrades")
 	}
