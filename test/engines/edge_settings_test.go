@@ -73,6 +73,9 @@ func testNamedUpgrades(t *testing.T, g *edgeRig) {
 		{"any", "GET", "other", "", byEngine(t, "403 ", "101 GET other  ping\n")},
 		{"any", "GET", "h2", "", "200 plain "},
 		{"any", "GET", "h2c", "", "200 plain "},
+		{"any", "GET", "H2C", "", "200 plain "},
+		{"any", "GET", "derp, h2c", "", byEngine(t, "403 ", "101 GET derp  ping\n")},
+		{"any", "GET", "h2c, websocket", "", byEngine(t, "403 ", "101 GET websocket  ping\n")},
 		{"any", "GET", "TLS/1.2", "", "200 plain "},
 		{"any", "GET", "HTTP/2.0", "", byEngine(t, "403 ", "200 plain ")},
 	} {
