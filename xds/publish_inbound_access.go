@@ -40,7 +40,13 @@ func (p *publisher) readAccess(all *sidecars, in *inbound) (changed bool) {
 	var now []sidecar.Access
 	// A sidecar that serves nothing yet may be about to be registered, and until then guards all its ports.
 	if a, ok := all.accessOf(p.view, in.service); ok && (in.record != nil || len(in.borrowers) == 0) {
-		now = append(now, sidecar.Access{InboundAccess: a, Service: in.service, Ports: in.ports})
+		own := slices.DeleteFunc(slices.Clone(in.ports), func(number uint16) bool { return slices.Contains(in.otherPorts, number) })
+		if len(own) > 0 || len(in.otherPorts) == 0 {
+			now = append(now, sidecar.Access{InboundAccess: a, Service: in.service, Ports: own})
+		}
+		if len(in.otherPorts) > 0 {
+			now = append(now, sidecar.Access{InboundAccess: a.ClientsOnly(), Service: in.service, Ports: in.otherPorts})
+		}
 	}
 	for _, b := range in.borrowers {
 		if a, ok := all.accessOf(p.view, b.service.Key); ok {

@@ -98,6 +98,8 @@ type inbound struct {
 	published []drop
 	// ports are the numbers of the application's ports in record.
 	ports []uint16
+	// otherPorts are the TCP ports among them that belong to other Kubernetes Services.
+	otherPorts []uint16
 	// access are the access policies in force, and called the clusters that they need.
 	access  []sidecar.Access
 	called  []string
@@ -301,6 +303,7 @@ func (in *inbound) read(s *registry.ServiceView, key inboundKey, mesh *ir.Mesh) 
 		return false
 	}
 	in.protocol, in.ports = protocol, registry.PortNumbers(s, i)
+	in.otherPorts = intention.OtherTCPPorts(s, i)
 	in.record, in.definition, in.former = i.Instance, s.Definition, former
 	in.instance = instanceOf(s, i, key, cmp.Or(uint16(i.Instance.GetSidecarPort()), former))
 	if in.redirected != nil {

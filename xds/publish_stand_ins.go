@@ -13,9 +13,22 @@ import (
 // withStandIns adds to some changes the destinations of the denies whose sources have other stand-ins than before.
 func withStandIns(before, now *registry.View, c registry.Changes) registry.Changes {
 	changed, tenants := map[registry.ServiceKey]bool{}, map[string]bool{}
-	for k := range c.Services {
+	compare := func(k registry.ServiceKey) {
 		if !slices.Equal(intention.StandIns(before, k), intention.StandIns(now, k)) {
 			changed[k], tenants[k.Tenant] = true, true
+		}
+	}
+	renamed := map[registry.NamespaceKey]bool{} // an identity stops being a stand-in when a service gets its name
+	for k := range c.Services {
+		compare(k)
+		_, existed := before.Service(k)
+		if _, exists := now.Service(k); exists != existed {
+			renamed[k.In()] = true
+		}
+	}
+	for in := range renamed {
+		for _, k := range registry.BorrowingIn(now, in) {
+			compare(k)
 		}
 	}
 	targets := map[registry.TargetKey]struct{}{}

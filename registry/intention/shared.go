@@ -4,18 +4,34 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/workload"
 )
 
+// OtherPortsMetadata lists, with commas, the port numbers that a pod has in a service only because other Services lead to them.
+const OtherPortsMetadata = "supercluster.io/other-ports"
+
+// OtherTCPPorts returns the TCP ports of an instance that are in its [OtherPortsMetadata], in order.
+func OtherTCPPorts(s *registry.ServiceView, i *registry.InstanceView) []uint16 {
+	marked := i.Instance.GetMetadata()[OtherPortsMetadata]
+	if marked == "" {
+		return nil
+	}
+	return slices.DeleteFunc(registry.PortNumbers(s, i), func(number uint16) bool {
+		return !slices.Contains(strings.Split(marked, ","), strconv.Itoa(int(number))) || !isTCP(s, i, number)
+	})
+}
+
 // ForSidecar returns the policy of a sidecar that runs as a service, and also serves instances of other services.
 // own is the result of For for the service that it runs as, which applies to every port. If the pod has left
-// that service, its intentions apply only to the ports that no other service has. If it has only borrowed the name of
-// that service, they do not apply to the ports that only other services have.
+// that service, it applies only to the ports that no other service has. If it has only borrowed the name of that service,
+// it does not apply to the ports that only other services have. Its HTTP rules never apply to such a TCP port of a pod.
 func ForSidecar(v *registry.View, trust *workload.Trust, own Policy, others []*registry.InstanceView) Policy {
-	sharing, foreign := map[uint16][]Policy{}, map[uint16]bool{}
+	sharing, bases := map[uint16][]Policy{}, map[uint16]Policy{}
 	left := !slices.ContainsFunc(others, func(i *registry.InstanceView) bool {
 		return i.Instance.GetMetadata()[registry.DeselectedMetadata] != registry.IdentityOf(i.Instance)
 	})
@@ -24,19 +40,30 @@ func ForSidecar(v *registry.View, trust *workload.Trust, own Policy, others []*r
 		if !ok {
 			continue
 		}
-		p := For(v, trust, s.Key)
-		adds := len(p.Rules) > 0 || forService(p.ModeFrom) || forService(p.DefaultFrom)
+		p, marks := For(v, trust, s.Key), i.Instance.GetMetadata()
+		standIn := marks[StandInMetadata] == registry.IdentityOf(i.Instance)
 		for _, number := range registry.PortNumbers(s, i) {
-			if foreign[number] = left || len(own.Rules) > 0 && lenderLacks(v, i, number); adds || foreign[number] {
-				sharing[number] = append(sharing[number], p)
+			switch {
+			case left || standIn && own.isSpecific() && lenderLacks(v, i, number):
+				base := own
+				base.Rules, base.MeshSettings = nil, p.MeshSettings // p has the rules and settings of the namespace too
+				bases[number] = base
+			case slices.ContainsFunc(own.Rules, readsRequests) && marks[registry.ControllerMetadata] != "" &&
+				isTCP(s, i, number) && lenderLacks(v, i, number):
+				base := own
+				base.Rules = slices.DeleteFunc(slices.Clone(own.Rules), readsRequests)
+				bases[number] = base
+			case !p.isSpecific():
+				continue
 			}
+			sharing[number] = append(sharing[number], p)
 		}
 	}
 	ports := make(map[uint16]Policy, len(sharing))
 	for _, number := range slices.Sorted(maps.Keys(sharing)) {
-		base := own
-		if foreign[number] {
-			base.Rules = nil // the other policies have the rules for the whole namespace too
+		base, ok := bases[number]
+		if !ok {
+			base = own
 		}
 		ports[number] = base.sharedWith(sharing[number])
 	}
@@ -46,11 +73,26 @@ func ForSidecar(v *registry.View, trust *workload.Trust, own Policy, others []*r
 	return own
 }
 
-// lenderLacks reports whether an instance is a stand-in, and has a port that it lacks in the service that it runs as.
+// isSpecific reports whether the policy can differ from that of another service in its namespace.
+func (p Policy) isSpecific() bool {
+	return len(p.Rules) > 0 || forService(p.ModeFrom) || forService(p.DefaultFrom)
+}
+
+func readsRequests(r Rule) bool { return r.Requests != nil }
+
+// isTCP reports whether all ports of an instance that have a number are TCP.
+func isTCP(s *registry.ServiceView, i *registry.InstanceView, number uint16) bool {
+	return !slices.ContainsFunc(append([]string{""}, s.Ports()...), func(name string) bool {
+		n, _ := s.Port(i, name)
+		protocol, _ := s.Protocol(name)
+		return n == number && protocol != pb.Protocol_PROTOCOL_TCP
+	})
+}
+
+// lenderLacks reports whether an instance has a port that it lacks in the service that it runs as.
 func lenderLacks(v *registry.View, i *registry.InstanceView, number uint16) bool {
-	identity := registry.IdentityOf(i.Instance)
-	lender, ok := v.Service(i.Key.Service.In().Service(identity))
-	if !ok || i.Instance.GetMetadata()[StandInMetadata] != identity {
+	lender, ok := v.Service(i.Key.Service.In().Service(registry.IdentityOf(i.Instance)))
+	if !ok {
 		return false
 	}
 	own, ok := lender.InstanceIn(i.Key.Scope, i.Key.ID)

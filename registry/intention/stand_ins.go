@@ -17,21 +17,40 @@ const StandInMetadata = "supercluster.io/stand-in"
 // rankStandIn precedes the allows of a whole namespace, because a deny wins a tie, but no intention that names the identity.
 const rankStandIn = rankWorkload - 1
 
-// StandIns returns the other identities under which the Kubernetes pods of a service make their calls, in order.
-func StandIns(v *registry.View, k registry.ServiceKey) (all []string) {
+// StandIns returns the other identities that a deny of a service covers, because its Kubernetes pods call under them, in order.
+func StandIns(v *registry.View, k registry.ServiceKey) []string {
+	covered, _ := podIdentities(v, k)
+	return covered
+}
+
+// podIdentities returns the other identities of the Kubernetes pods of a service, in order. Those that are another
+// service's own are separate, because a deny of this service must not stop that one.
+func podIdentities(v *registry.View, k registry.ServiceKey) (covered, separate []string) {
 	s, ok := v.Service(k)
 	if !ok || s.Mesh.Borrowed == 0 {
-		return nil
+		return nil, nil
 	}
 	for _, i := range s.Instances {
 		name, marks := i.Instance.GetIdentity(), i.Instance.GetMetadata()
-		isPod := marks[registry.ControllerMetadata] != "" || marks[StandInMetadata] == name || marks[registry.DeselectedMetadata] == name
-		if name != "" && isPod && !slices.Contains(all, name) {
-			all = append(all, name)
+		switch {
+		case name == "" || slices.Contains(covered, name):
+		case marks[StandInMetadata] == name || marks[registry.DeselectedMetadata] == name:
+			covered = append(covered, name)
+		case marks[registry.ControllerMetadata] == "" || slices.Contains(separate, name):
+		case isService(v, k.In().Service(name)):
+			separate = append(separate, name)
+		default:
+			covered = append(covered, name)
 		}
 	}
-	slices.Sort(all)
-	return all
+	slices.Sort(covered)
+	slices.Sort(separate)
+	return covered, slices.DeleteFunc(separate, func(name string) bool { return slices.Contains(covered, name) })
+}
+
+func isService(v *registry.View, k registry.ServiceKey) bool {
+	_, ok := v.Service(k)
+	return ok
 }
 
 // DeniedService returns the service of the same tenant whose stand-ins an intention of a namespace covers.
@@ -44,19 +63,29 @@ func DeniedService(in registry.NamespaceKey, i *registry.IntentionView) (registr
 	return registry.ServiceOf(in.Tenant, cmp.Or(s.Namespace, in.Namespace), s.Name.Name), s, named
 }
 
-// standInWarnings names the stand-ins of its source to which an intention does not apply.
-func standInWarnings(v *registry.View, k registry.ServiceKey, m *pb.Intention) []string {
+// standInWarnings says how an intention applies to the other identities of the pods of its source.
+func standInWarnings(v *registry.View, k registry.ServiceKey, m *pb.Intention) (all []string) {
 	source := sourceOf(v, m)
 	if source.Gateway || source.Tenant != k.Tenant {
 		return nil
 	}
-	names := StandIns(v, registry.ServiceOf(k.Tenant, source.Namespace, source.Name.Name))
-	if len(names) == 0 {
-		return nil
-	}
+	from := registry.ServiceOf(k.Tenant, source.Namespace, source.Name.Name)
+	names, separate := podIdentities(v, from)
 	if m.GetAction() == Allow {
+		if names = slices.Concat(names, separate); len(names) == 0 {
+			return nil
+		}
 		return []string{fmt.Sprintf("it does not allow the pods of service %q that run as %s: use that identity as the source",
 			source.Name.Name, listed(names))}
+	}
+	if len(separate) > 0 {
+		all = append(all, fmt.Sprintf("it does not apply to the pods of service %q that run as %s, which is another service: "+
+			"give them their own ServiceAccount, or use that identity as the source", source.Name.Name, listed(separate)))
+	}
+	lenders := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isService(v, from.In().Service(name)) })
+	if len(lenders) > 0 {
+		all = append(all, fmt.Sprintf("it also applies to all pods that run as %s, because pods of service %q have no other identity: "+
+			"give them their own ServiceAccount", listed(lenders), source.Name.Name))
 	}
 	var allows []string
 	for i := range v.IntentionsTo(k) {
@@ -67,10 +96,10 @@ func standInWarnings(v *registry.View, k registry.ServiceKey, m *pb.Intention) [
 		}
 	}
 	if len(allows) == 0 {
-		return nil
+		return all
 	}
-	return []string{fmt.Sprintf("pods of service %q run as %s, and an allow that names their identity precedes it: %s",
-		source.Name.Name, listed(names), listed(allows))}
+	return append(all, fmt.Sprintf("pods of service %q run as %s, and an allow that names their identity precedes it: %s",
+		source.Name.Name, listed(names), listed(allows)))
 }
 
 // standInRule extends the rule of a deny or an audit to the stand-ins of its source, if there are any.

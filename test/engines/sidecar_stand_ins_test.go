@@ -1,10 +1,13 @@
 package engines
 
 import (
+	"fmt"
+	"net"
 	"net/http"
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/xds/resources"
@@ -32,6 +35,10 @@ func TestSidecar_DeniesTheStandInsOfASource(t *testing.T) {
 		in.Id, in.Identity, in.Metadata = "green", "preview", map[string]string{registry.ControllerMetadata: "dc1/kubernetes"}
 	})
 	preview.awaitStatus("db", "/", http.StatusForbidden)
+	p.r.Define(t, &pb.Service{Name: "preview"}) // the identity is now another service's own
+	preview.awaitStatus("db", "/", http.StatusOK)
+	promote("preview")
+	preview.awaitStatus("db", "/", http.StatusForbidden)
 	p.Intend("preview", "preview", "db", intention.Allow)
 	preview.awaitStatus("db", "/", http.StatusOK)
 }
@@ -53,6 +60,35 @@ func TestSidecar_KeepsThePortsOfAStandInApart(t *testing.T) {
 	web.awaitStatus("admin", "/", http.StatusForbidden)
 	web.awaitStatus("alias", "/", http.StatusForbidden)
 	web.awaitStatus("proxy", "/", http.StatusOK)
+}
+
+// The pod runs as db by its own account, and only the Service metrics leads to its TCP port.
+func TestSidecar_JudgesNoRequestsOnTheTCPPortOfAnotherService(t *testing.T) {
+	envoyBinary(t)
+	m, port := newMeshRig(t), freePort(t)
+	app, _ := greeter(t)
+	m.r.Define(t, &pb.Service{Name: "db", Protocol: pb.Protocol_PROTOCOL_TCP})
+	register := func(others string) {
+		m.r.Register(t, "db", app, withSidecarPort(port), func(in *pb.Instance) {
+			in.Id, in.Metadata = "pod", map[string]string{intention.OtherPortsMetadata: others}
+		})
+	}
+	register(fmt.Sprint(app))
+	m.sidecar(resources.EnvoyBootstrapOptions{Service: "db", Instance: "pod"})
+	wait.For(t, patience, "the sidecar port", func() bool {
+		conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", localAddress(port))
+		return err == nil && conn.Close() == nil
+	})
+	web := m.callerAs(t, localAddress(port), rigName("web"))
+	for n, rules := range []string{
+		`allow {clients: "192.0.2.0/24"}`, `deny {paths: "/admin"}`, `deny {clients: "127.0.0.1"}`, `basic {}`,
+		`allow {clients: "192.0.2.0/24" paths: "/a"}`, `allow {paths: "/a"}`,
+	} {
+		m.protectDB(rules)
+		wait.For(t, patience, rules, func() bool { return web.greeted() == (n%2 == 1) })
+	}
+	register("")
+	wait.For(t, patience, "the service's own port to close", func() bool { return !web.greeted() })
 }
 
 func TestSidecar_ServesAPodWithoutTheDefaultPort(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/intention"
 	"supercluster/registry/policy"
 	"supercluster/xds/merging"
 )
@@ -34,6 +35,20 @@ func InboundAccessOf(v *registry.View, k registry.ServiceKey) (InboundAccess, bo
 // Same reports whether two are equal.
 func (a InboundAccess) Same(o InboundAccess) bool {
 	return merging.SameMessage(a.Levels, o.Levels) && slices.Equal(a.Gateways, o.Gateways) && a.Forgeable == o.Forgeable
+}
+
+// ClientsOnly returns the policy without what only a request can show, which would close the TCP port of another Service.
+func (a InboundAccess) ClientsOnly() InboundAccess {
+	levels := a.Levels.GetLevels()
+	own := levels[len(levels)-1]
+	reduced := &pb.Access{Deny: slices.DeleteFunc(slices.Clone(own.GetDeny()), ruleNeedsHTTP)}
+	if !slices.ContainsFunc(own.GetAllow(), func(r *pb.AccessRule) bool { return len(r.GetClients()) == 0 }) {
+		for _, r := range own.GetAllow() {
+			reduced.Allow = append(reduced.Allow, &pb.AccessRule{Clients: r.GetClients()})
+		}
+	}
+	a.Levels = &pb.AccessLevels{Levels: []*pb.Access{reduced}}
+	return a
 }
 
 // SameInboundPolicies reports whether the sidecars of a service enforce the same access policies in two views.
@@ -192,7 +207,7 @@ func DestinationWarnings(v *registry.View, p *pb.Access) (all []string) {
 	}
 	isTCP := func(port string) bool {
 		protocol, _ := s.Protocol(port)
-		return protocol == pb.Protocol_PROTOCOL_TCP
+		return protocol == pb.Protocol_PROTOCOL_TCP && !belongsToOthers(s, port)
 	}
 	needsHTTP := checksRequests(p) || slices.ContainsFunc(slices.Concat(p.GetAllow(), p.GetDeny()), ruleNeedsHTTP)
 	if s.Mesh.Sidecars > 0 && needsHTTP && slices.ContainsFunc(append([]string{""}, s.Ports()...), isTCP) {
@@ -200,4 +215,14 @@ func DestinationWarnings(v *registry.View, p *pb.Access) (all []string) {
 			"could only judge by their requests: declare the port as HTTP", s.Key.Name))
 	}
 	return append(all, gatewayWarnings(v, s, p)...)
+}
+
+// belongsToOthers reports whether all instances have a TCP port only for other Kubernetes Services.
+func belongsToOthers(s *registry.ServiceView, port string) bool {
+	for _, i := range s.Instances {
+		if number, ok := s.Port(i, port); ok && number != 0 && !slices.Contains(intention.OtherTCPPorts(s, i), number) {
+			return false
+		}
+	}
+	return true
 }

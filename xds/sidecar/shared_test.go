@@ -89,3 +89,46 @@ func TestShared_DeselectedIdentity(t *testing.T) {
 		}
 	}
 }
+
+// share registers a pod that runs as db with its port 1, and in db-rw with its port 2.
+func (w *guardWorld) share(marks map[string]string) {
+	for _, in := range []*pb.Instance{{Service: "db", Port: 1}, {Service: "db-rw", Port: 2, Identity: "db", Metadata: marks}} {
+		key := guardKey(1, record.KindInstance, registry.InstanceName(in.GetService(), "pod"))
+		key.Scope, in.Id, in.Address, in.SidecarPort = record.ScopeRegion, "pod", "192.0.2.1", 9
+		w.put(key, 0, w.encode(in))
+	}
+}
+
+func TestShared_SettingsOfABorrowedName(t *testing.T) {
+	modes := map[bool]pb.MutualTLS{true: pb.MutualTLS_MUTUAL_TLS_STRICT, false: pb.MutualTLS_MUTUAL_TLS_PERMISSIVE}
+	actions := map[bool]pb.IntentionAction{true: intention.Deny, false: intention.Allow}
+	for _, mark := range []string{intention.StandInMetadata, registry.DeselectedMetadata, registry.ControllerMetadata} {
+		for _, closed := range []bool{true, false} {
+			w := newGuardWorld(t).mesh("tenant", modes[!closed], actions[!closed])
+			w.put(guardKey(1, record.KindMesh, "db"), 0, w.encode(&pb.MeshPolicy{
+				Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "db"}, Mtls: modes[closed], DefaultAction: actions[closed],
+			}))
+			w.share(map[string]string{mark: "db"})
+			// The settings of a pod's own identity cover all its ports.
+			for port, want := range map[uint16]bool{1: closed, 2: closed == (mark == registry.ControllerMetadata)} {
+				if p := w.sharing().OnPort(port); p.Strict != want || p.DefaultAction != actions[want] {
+					t.Errorf("%s, db closed %v: port %d is strict %v with the default %v", mark, closed, port, p.Strict, p.DefaultAction)
+				}
+			}
+		}
+	}
+}
+
+func TestShared_HTTPRulesSpareTheTCPPortOfAnotherService(t *testing.T) {
+	w := newGuardWorld(t).intend("admin", "*", intention.Deny, &pb.HTTPRule{Prefix: "/admin"}).intend("web", "web", intention.Deny)
+	w.share(map[string]string{registry.ControllerMetadata: "dc1/kubernetes"})
+	for _, protocol := range []pb.Protocol{pb.Protocol_PROTOCOL_HTTP, pb.Protocol_PROTOCOL_TCP} {
+		w.put(guardKey(1, record.KindService, "db-rw"), 0, w.encode(&pb.Service{Protocol: protocol}))
+		allowed := func(caller string, port uint16) bool {
+			return w.sharing().OnPort(port).ForConnections().Decide(spiffe("d1/default/default/"+caller), nil).Allowed
+		}
+		if allowed("api", 2) != (protocol == pb.Protocol_PROTOCOL_TCP) || allowed("api", 1) || allowed("web", 2) {
+			t.Errorf("%v: api on the other port %v and on that of db %v, web %v", protocol, allowed("api", 2), allowed("api", 1), allowed("web", 2))
+		}
+	}
+}

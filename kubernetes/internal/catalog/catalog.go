@@ -54,6 +54,8 @@ type Namespace struct {
 	HasBinding, MayBind func(*corev1.Pod) bool
 	// SharesSidecars is set if the region supports those bindings, and several services for one sidecar.
 	SharesSidecars bool
+	// Leaving is set if the namespace has lost its label, so that new pods get no sidecar.
+	Leaving bool
 	// HasFrontend reports whether the region has the frontend of a Service.
 	HasFrontend func(service string) bool
 	// IsInstance reports whether the region has a pod as an instance of a service.
@@ -202,12 +204,13 @@ func (b *builder) canBeAlias(s, main *corev1.Service) bool {
 	if publishes != main.Spec.PublishNotReadyAddresses && !inject.Headless(s) && (publishes || !inject.Headless(main)) {
 		return false
 	}
-	if slices.ContainsFunc(members, member.owner) || len(members) == 0 && b.Bound(main.Name) {
-		return true
-	}
-	// The service would get the other ports too, and its policies would cover them.
+	// The service would get the further ports too, and its policies would cover them.
 	shared := tcpPorts(main)
-	return !slices.ContainsFunc(tcpPorts(s), func(p port) bool { return shared.find(p) < 0 })
+	further := slices.DeleteFunc(tcpPorts(s), func(p port) bool { return shared.find(p) >= 0 })
+	if slices.ContainsFunc(members, member.owner) || len(members) == 0 && b.Bound(main.Name) {
+		return !b.HasHTTPRules(main.Name) || !slices.ContainsFunc(further, func(p port) bool { return p.protocol == pb.Protocol_PROTOCOL_TCP })
+	}
+	return len(further) == 0
 }
 
 // addService adds the service that is named like the first of the Services that lead to it.
@@ -225,6 +228,9 @@ func (b *builder) addService(fronts []*corev1.Service) {
 	b.addDefinition(main, ports, members)
 	publishUnready := main.Spec.PublishNotReadyAddresses
 	for _, s := range fronts {
+		if b.hasLeft(main.Name, members) {
+			break
+		}
 		b.addTargets(s, main.Name, ports)
 		if mapped := ports.frontend(s); !inject.Headless(s) && len(s.Spec.ClusterIPs) > 0 && len(mapped) > 0 {
 			publishUnready = publishUnready && s.Spec.PublishNotReadyAddresses

@@ -23,6 +23,9 @@ const CheckID = "readiness"
 // maxLabels and maxLabelKey keep the metadata within the limits of an instance.
 const maxLabels, maxLabelKey = 60, 128
 
+// marks are the metadata keys that change what a sidecar enforces, so a label must not set them.
+var marks = []string{registry.DeselectedMetadata, intention.StandInMetadata, intention.OtherPortsMetadata}
+
 // Instance is an instance and the pod that it describes, or the Service of whose endpoints it is one.
 type Instance struct {
 	*pb.Instance
@@ -56,6 +59,9 @@ func (b *builder) addInstance(service string, m member, all ports, ready bool) {
 		}
 		switch {
 		case identity == service:
+			if numbers := b.otherPorts(service, m, all); numbers != "" {
+				in.Metadata[intention.OtherPortsMetadata] = numbers
+			}
 		case b.deselected(m):
 			in.Metadata[registry.DeselectedMetadata] = identity
 		case identity == "default" || slices.Contains(b.Plan.Bound, pod):
@@ -63,6 +69,22 @@ func (b *builder) addInstance(service string, m member, all ports, ready bool) {
 		}
 	}
 	b.Plan.Instances = append(b.Plan.Instances, Instance{in, pod, ready})
+}
+
+// otherPorts returns the value of [intention.OtherPortsMetadata] for a pod that runs as a service.
+func (b *builder) otherPorts(service string, m member, all ports) string {
+	own := b.service(service)
+	if own == nil || !b.SharesSidecars {
+		return ""
+	}
+	var numbers []string
+	for _, p := range all {
+		number := p.on(m)
+		if p.protocol == pb.Protocol_PROTOCOL_TCP && !leadsTo(own, m, number) && b.belongsToOther(m, number, own) {
+			numbers = append(numbers, fmt.Sprint(number))
+		}
+	}
+	return strings.Join(numbers, ",")
 }
 
 func isReady(pod *corev1.Pod) bool {
@@ -74,7 +96,7 @@ func isReady(pod *corev1.Pod) bool {
 func (b *builder) metadata(pod *corev1.Pod) map[string]string {
 	out := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(pod.Labels)) {
-		if len(key) <= maxLabelKey && len(out) < maxLabels && key != registry.DeselectedMetadata && key != intention.StandInMetadata {
+		if len(key) <= maxLabelKey && len(out) < maxLabels && !slices.Contains(marks, key) {
 			out[key] = pod.Labels[key]
 		}
 	}

@@ -105,11 +105,15 @@ func (b *builder) mayRunAs(pod *corev1.Pod, service string, selecting []*corev1.
 // deselected reports whether a pod got its identity from a Service that now selects other pods.
 func (b *builder) deselected(m member) bool {
 	identity := inject.RunsAs(m.pod)
-	return inject.Named(m.selecting, identity) == nil && slices.Contains(b.Plan.Bound, m.pod) && b.hasService(identity)
+	return inject.Named(m.selecting, identity) == nil && slices.Contains(b.Plan.Bound, m.pod) && b.service(identity) != nil
 }
 
-func (b *builder) hasService(name string) bool {
-	return slices.ContainsFunc(b.Services, func(s corev1.Service) bool { return s.Name == name })
+// service returns the Service with a name, or nil.
+func (b *builder) service(name string) *corev1.Service {
+	if at := slices.IndexFunc(b.Services, func(s corev1.Service) bool { return s.Name == name }); at >= 0 {
+		return &b.Services[at]
+	}
+	return nil
 }
 
 // reaches reports whether a Service that selects a pod may send it calls, although the pod has another identity.
@@ -146,6 +150,9 @@ func (b *builder) placeWithoutSidecar(pod *corev1.Pod, selecting []*corev1.Servi
 		case allowed && s.Name == service:
 		case !inject.OptedOut(pod):
 			b.migrating[s.Name] = b.migrating[s.Name] || isReady(pod)
+			if b.Leaving && b.admitsOptedOut(s.Name) { // it replaces a pod with a sidecar
+				b.optedOut[s.Name] = append(b.optedOut[s.Name], member{pod: pod, selecting: selecting, guest: true})
+			}
 		case b.admitsOptedOut(s.Name):
 			b.optedOut[s.Name] = append(b.optedOut[s.Name], member{pod: pod, selecting: selecting, guest: true})
 		case s.Name == service:
@@ -158,6 +165,11 @@ func (b *builder) placeWithoutSidecar(pod *corev1.Pod, selecting []*corev1.Servi
 // admitsOptedOut reports whether a pod without a sidecar gets the calls of a Service that it may not run as.
 // Unlike a pod with a sidecar, it loses them to a claim: no policy protects it, and callers cannot verify it.
 func (b *builder) admitsOptedOut(service string) bool { return b.ClaimOf(service) < Exclusive }
+
+// hasLeft reports whether only pods that cannot be registered still serve a Service of a namespace that leaves the mesh.
+func (b *builder) hasLeft(service string, members []member) bool {
+	return b.Leaving && b.migrating[service] && !slices.ContainsFunc(members, func(m member) bool { return m.pod.DeletionTimestamp == nil })
+}
 
 // hasOwnMembers reports whether any pod runs as a Service.
 func (b *builder) hasOwnMembers(s *corev1.Service) bool {

@@ -70,11 +70,27 @@ func (b *builder) collectPorts(fronts []*corev1.Service, members []member) ports
 	headless := slices.ContainsFunc(fronts, inject.Headless)
 	for _, m := range members {
 		if headless && !m.owner() || m.owner() && slices.ContainsFunc(m.selecting, inject.Headless) {
-			b.addContainerPorts(&all, m, !headless)
+			b.addContainerPorts(&all, fronts, m)
 		}
 	}
 	all.passTLS(fronts, members)
+	if b.SharesSidecars && b.HasHTTPRules(fronts[0].Name) { // the service cannot have them, and their own Services do
+		return slices.DeleteFunc(all, func(p port) bool { return p.extra && p.protocol == pb.Protocol_PROTOCOL_TCP })
+	}
 	return all
+}
+
+// leadsTo reports whether a Service lists a port of a pod.
+func leadsTo(s *corev1.Service, m member, number uint32) bool {
+	return number != 0 && slices.ContainsFunc(tcpPorts(s), func(p port) bool { return p.on(m) == number })
+}
+
+// belongsToOther reports whether a pod is a member of a Service, apart from some, that lists one of its ports.
+func (b *builder) belongsToOther(m member, number uint32, except ...*corev1.Service) bool {
+	return slices.ContainsFunc(m.selecting, func(s *corev1.Service) bool {
+		return !slices.Contains(except, s) && leadsTo(s, m, number) &&
+			slices.ContainsFunc(b.members[s.Name], func(other member) bool { return other.pod == m.pod })
+	})
 }
 
 // passTLS turns a port into TCP if any Service of its pods also sends TLS to its target.
@@ -121,13 +137,12 @@ func (b *builder) ruledBy(p port, fronts []*corev1.Service, members []member) st
 		}
 	}
 	for _, m := range members {
-		identity := inject.RunsAs(m.pod)
-		if b.HasHTTPRules(identity) && p.on(m) != 0 && !slices.Contains(b.Plan.Bound, m.pod) && b.hasService(identity) {
-			return identity
+		own := b.service(inject.RunsAs(m.pod))
+		if own != nil && b.HasHTTPRules(own.Name) && leadsTo(own, m, p.on(m)) && !slices.Contains(b.Plan.Bound, m.pod) {
+			return own.Name
 		}
 		for _, s := range m.selecting {
-			shares := func(other port) bool { return p.on(m) != 0 && p.on(m) == other.on(m) }
-			if b.HasHTTPRules(s.Name) && slices.ContainsFunc(tcpPorts(s), shares) {
+			if b.HasHTTPRules(s.Name) && leadsTo(s, m, p.on(m)) {
 				return s.Name
 			}
 		}
@@ -135,10 +150,15 @@ func (b *builder) ruledBy(p port, fronts []*corev1.Service, members []member) st
 	return ""
 }
 
+// tcpWords are the names of ports that declare a protocol other than HTTP.
+var tcpWords = []string{
+	"tcp", "tls", "https", "redis", "valkey", "memcache", "memcached", "mysql", "mariadb", "mongo", "mongodb", "postgres", "postgresql",
+	"mssql", "cql", "amqp", "amqps", "mqtt", "mqtts", "kafka", "nats", "zookeeper", "ldap", "ldaps", "smtp", "ssh", "dns",
+}
+
 // isUndeclared reports whether neither appProtocol nor the name of a port gives its protocol.
 func isUndeclared(appProtocol *string, name string) bool {
-	return appProtocol == nil && protocolOf(nil, name) == pb.Protocol_PROTOCOL_TCP &&
-		!slices.Contains([]string{"tcp", "tls", "https"}, protocolWord(nil, name))
+	return appProtocol == nil && protocolOf(nil, name) == pb.Protocol_PROTOCOL_TCP && !slices.Contains(tcpWords, protocolWord(nil, name))
 }
 
 // carriesTLS reports whether the protocol, the name or the number of a port says so.
@@ -149,12 +169,13 @@ func carriesTLS(p corev1.ServicePort) bool {
 }
 
 // addContainerPorts adds the ports that only a pod declares. The callers of a headless Service can use any of them.
-func (b *builder) addContainerPorts(all *ports, m member, extra bool) {
-	pod := m.pod
+// A port that another Service lists is left to that one.
+func (b *builder) addContainerPorts(all *ports, fronts []*corev1.Service, m member) {
+	pod, extra := m.pod, !slices.ContainsFunc(fronts, inject.Headless)
 	for _, c := range inject.Applications(pod) {
 		for _, p := range c.Ports {
 			known := slices.ContainsFunc(*all, func(other port) bool { return other.on(m) == uint32(p.ContainerPort) })
-			if known || !inject.IsTCP(p.Protocol) || inject.ReservedPort(p.ContainerPort) {
+			if known || !inject.IsTCP(p.Protocol) || inject.ReservedPort(p.ContainerPort) || b.belongsToOther(m, uint32(p.ContainerPort), fronts...) {
 				continue
 			}
 			if !all.add(port{

@@ -51,6 +51,9 @@ func testSourceIdentity(f *fixture) {
 		`it does not allow the pods of service "web" that run as bookinfo`)
 	f.intend(&pb.Intention{Name: "b", Source: "bookinfo", Destination: "db", Action: intention.Allow})
 	expect(&pb.Intention{Name: "c", Source: "web", Destination: "db", Action: intention.Deny}, "names their identity precedes it: b")
+	f.service("bookinfo", "192.0.2.2", "app: stable", httpPort)
+	f.check(f.resync())
+	expect(&pb.Intention{Name: "d", Source: "web", Destination: "cache", Action: intention.Deny}, "run as bookinfo, which is another service")
 }
 
 // A Service has only its own ports, unless the account of a pod may run as it.
@@ -76,19 +79,82 @@ func testHTTPRules(f *fixture) {
 	f.web()
 	f.intend(&pb.Intention{Name: "i", Source: "*", Destination: "web", Action: intention.Deny, Http: []*pb.HTTPRule{{Prefix: "/admin"}}})
 	f.service("metrics", "192.0.2.2", "tier: t", "{name: metrics, port: 9090}")
-	f.pod("web-2", "127.0.1.2", "app: web, tier: t", "web", "web")
-	f.expectAtOnce(webBinding, "service web HTTP metrics=9090/HTTP", webFrontend,
-		"instance web/web-1 127.0.1.1:8080 map[metrics:9090] sidecar=15008 a PASSING",
-		"instance web/web-2 127.0.1.2:8080 map[metrics:9090] sidecar=15008 a PASSING",
-		"service metrics HTTP metrics=9090/HTTP", "frontend metrics [192.0.2.2] metrics 9090=",
-		"instance metrics/web-2 127.0.1.2:9090 map[metrics:9090] sidecar=15008 a PASSING as web")
-	f.expectEvent("AssumedHTTP The target port 9090 declares no protocol")
+	f.service("cache", "192.0.2.3", "app: web", "{name: a, port: 6379, appProtocol: tcp}")
+	f.pod("web-1b", "127.0.1.2", "tier: t", "web", "web")
+	f.expectAtOnce(webBinding, webService, webFrontend, webInstance, "instance web/web-1b 127.0.1.2:8080 map[] sidecar=15008 a CRITICAL",
+		"service metrics TCP metrics=9090/TCP", "frontend metrics [192.0.2.2] metrics 9090=",
+		"instance metrics/web-1b 127.0.1.2:9090 map[metrics:9090] sidecar=15008 a PASSING as web",
+		"service cache TCP a=6379/TCP", "frontend cache [192.0.2.3] cache 6379=",
+		"instance cache/web-1 127.0.1.1:6379 map[a:6379] sidecar=15008 a PASSING as web")
 
-	f.service("raw", "192.0.2.3", "tier: t", "{name: tcp-raw, port: 9091}")
+	// The rules of a Service cover its own ports, unless their names declare another protocol.
+	f.intend(&pb.Intention{Name: "j", Source: "*", Destination: "shop", Action: intention.Deny, Http: []*pb.HTTPRule{{Prefix: "/admin"}}})
+	shop := f.service("shop", "192.0.2.4", "app: shop", "{name: http, port: 80}, {name: stats, port: 81}")
+	f.restart()
 	f.check(f.resync())
-	if got := f.stored().services["raw"].GetProtocol(); got != pb.Protocol_PROTOCOL_TCP {
-		f.t.Errorf("a port that is declared as TCP is %v", got)
+	f.expectEvent("AssumedHTTP The target port 81 declares no protocol")
+	shop.Spec.Ports = append(shop.Spec.Ports, corev1.ServicePort{Name: "redis", Port: 6379})
+	f.check(f.live.Update(f.t.Context(), shop))
+	f.check(f.resync())
+	f.expectEvent("cannot be tcp")
+	if got := f.stored().services["shop"]; portNamed(got, "redis") != nil || portNamed(got, "stats").GetProtocol() != pb.Protocol_PROTOCOL_HTTP {
+		f.t.Errorf("the definition is %v", got)
 	}
+}
+
+// The container port 7000 belongs to metrics, although the callers of a headless Service can use any port.
+func testHeadlessAlias(f *fixture) {
+	f.account("rel")
+	f.service("web", "192.0.2.1", "app: web", httpPort)
+	f.service("web-headless", "None", "app: web", httpPort)
+	f.service("web-metrics", "192.0.2.2", "app: web", "{port: 7000}")
+	f.pod("web-1", "127.0.1.1", "app: web", "rel", "rel")
+	f.expect("binding [rel] shop/rel", webService, webFrontend, webInstance+" as rel",
+		"service web-headless HTTP", instanceLine("web-headless", "web-1", "127.0.1.1", " as rel"),
+		"service web-metrics TCP", "frontend web-metrics [192.0.2.2] web-metrics 7000=",
+		"instance web-metrics/web-1 127.0.1.1:7000 map[] sidecar=15008 a PASSING as rel")
+}
+
+func testOtherPorts(f *fixture) {
+	f.account("api")
+	f.service("api", "192.0.2.1", "app: api", "{name: http, port: 80, targetPort: main}, {name: gossip, port: 7000}")
+	f.pod("api-1", "127.0.1.1", "app: api, "+intention.OtherPortsMetadata+": '7000'", "api", "api")
+	expect := func(want string) {
+		f.t.Helper()
+		f.check(f.resync())
+		if in := f.stored().instances[instanceKey{"api", "api-1"}]; in == nil || in.GetMetadata()[intention.OtherPortsMetadata] != want {
+			f.t.Errorf("the instance is %v, want the other ports %q", in, want)
+		}
+	}
+	expect("")
+	f.service("api-metrics", "192.0.2.2", "app: api", "{name: metrics, port: 9090}, {name: a, port: 1, targetPort: gossip}, {name: http, port: 81}")
+	expect("9090")
+}
+
+// leave removes the label of the namespace, and replaces a pod of the Service web with one that has no sidecar.
+func (f *fixture) leave(old *corev1.Pod) {
+	f.shop.Labels = nil
+	f.check(f.live.Update(f.t.Context(), f.shop))
+	f.pod("plain", "127.0.1.2", "app: web", "default", "")
+	f.update(old, func() { old.Finalizers = []string{"example.test/keep"} })
+	f.remove(old)
+}
+
+func testLeaving(f *fixture) {
+	f.account("default")
+	f.service("web", "192.0.2.1", "app: web", httpPort)
+	pod := f.pod("web-1", "127.0.1.1", "app: web", "default", "web")
+	records := []string{defaultBinding, podBinding(pod), webService, webFrontend}
+	f.expect(append(records, webInstance)...)
+	f.leave(pod)
+	f.expect(append(records, webInstance+" draining=true", "instance web/plain 127.0.1.2:8080 map[] sidecar=0 a PASSING")...)
+}
+
+// The new pod cannot be registered, so the cluster IP leaves the mesh.
+func testLeavingClaimed(f *fixture) {
+	_, _, pod := f.web()
+	f.leave(pod)
+	f.expect(webBinding, webService, webInstance+" draining=true")
 }
 
 func testUnreadyAlias(f *fixture) {

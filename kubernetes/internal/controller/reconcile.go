@@ -186,6 +186,7 @@ func (p *pass) planMesh(ctx context.Context, o *overview) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Leaving = !p.active
 	// Sidecars outlive the label. Anyone can name a container like ours, so they cannot activate a namespace.
 	if p.active = p.active || slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool { return inject.RunsAs(pod) != "" }); !p.active {
 		return nil, nil
