@@ -175,7 +175,8 @@ func (b *builder) addContainerPorts(all *ports, fronts []*corev1.Service, m memb
 	for _, c := range inject.Applications(pod) {
 		for _, p := range c.Ports {
 			known := slices.ContainsFunc(*all, func(other port) bool { return other.on(m) == uint32(p.ContainerPort) })
-			if known || !inject.IsTCP(p.Protocol) || inject.ReservedPort(p.ContainerPort) || b.belongsToOther(m, uint32(p.ContainerPort), fronts...) {
+			taken := known || b.belongsToOther(m, uint32(p.ContainerPort), fronts...)
+			if taken || !inject.IsTCP(p.Protocol) || inject.ReservedPort(p.ContainerPort) {
 				continue
 			}
 			if !all.add(port{

@@ -97,7 +97,8 @@ func testHTTPRules(f *fixture) {
 	f.check(f.live.Update(f.t.Context(), shop))
 	f.check(f.resync())
 	f.expectEvent("cannot be tcp")
-	if got := f.stored().services["shop"]; portNamed(got, "redis") != nil || portNamed(got, "stats").GetProtocol() != pb.Protocol_PROTOCOL_HTTP {
+	got := f.stored().services["shop"]
+	if portNamed(got, "redis") != nil || portNamed(got, "stats").GetProtocol() != pb.Protocol_PROTOCOL_HTTP {
 		f.t.Errorf("the definition is %v", got)
 	}
 }
@@ -127,7 +128,8 @@ func testOtherPorts(f *fixture) {
 		}
 	}
 	expect("")
-	f.service("api-metrics", "192.0.2.2", "app: api", "{name: metrics, port: 9090}, {name: a, port: 1, targetPort: gossip}, {name: http, port: 81}")
+	f.service("api-metrics", "192.0.2.2", "app: api",
+		"{name: metrics, port: 9090}, {name: a, port: 1, targetPort: gossip}, {name: http, port: 81}")
 	expect("9090")
 }
 
