@@ -44,7 +44,8 @@ func TestController(t *testing.T) {
 		"stable-identity": testStableIdentity, "deselected": testDeselected, "alias-backend": testAliasBackend,
 		"switch-delay": testSwitchDelay, "manual-endpoints": testManualEndpoints, "joins": testJoins,
 		"late-claim": testLateClaim, "separate-ports": testSeparatePorts, "http-rules": testHTTPRules, "unready-alias": testUnreadyAlias,
-		"partial-ports": testPartialPorts, "source-identity": testSourceIdentity,
+		"partial-ports": testPartialPorts, "source-identity": testSourceIdentity, "headless-alias": testHeadlessAlias,
+		"other-ports": testOtherPorts, "leaving": testLeaving, "leaving-claimed": testLeavingClaimed,
 		"odd-account": testOddAccount, "opted-out": testOptedOut, "old-region": testOldRegion,
 		"endpoints": testEndpoints, "mesh-backend": testMeshBackend, "gateway-class": withGateways(testGatewayClass),
 		"gateway-programmed": withGateways(testProgrammed), "gateway-status": withGateways(testRouteStatus),
@@ -54,7 +55,8 @@ func TestController(t *testing.T) {
 		"gateway-unlisted": withGateways(testUnlistedPolicies), "gateway-unwritten": withGateways(testUnwrittenPolicy),
 		"gateway-consumers": withGateways(testConsumers), "gateway-renewal": withGateways(testBadRenewal),
 		"ingress-self-signed": withGateways(testSelfSigned), "external-names": testExternalNames,
-		"ingress-canary": withGateways(testUnreadyCanary),
+		"ingress-canary": withGateways(testUnreadyCanary), "canary-order": withGateways(testCanaryOrder),
+		"canary-patience": testCanaryPatience, "renamed-port": withGateways(testRenamedPort), "renamed-mesh-port": testRenamedMeshPort,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
