@@ -41,6 +41,7 @@ func (f *filler) fill(m protoreflect.Message) {
 		field := m.Descriptor().Fields().Get(i)
 		switch {
 		case field.Message() == nil || field.IsMap():
+		case field.Message() == m.Descriptor(): // a message that contains itself has no end
 		case field.ContainingOneof() != nil && m.WhichOneof(field.ContainingOneof()) != nil: // one is enough
 		case field.IsList():
 			for range 2 {
