@@ -24,8 +24,8 @@ func TestLevel8_AccessPolicies(t *testing.T) {
 	}
 	for text, closedForOlder := range map[string]bool{
 		`at_destination: true basic {}`: false, `consumer_namespace: "shop" api_key {}`: true, `basic {user_set: "a"}`: true,
-		`external {service: "gate" namespace: "shop" path: "/" send_all: true}`: true,
-		`external {service: "gate" path: "/" drop_credentials: true}`: false,
+		`external {service: "gate" namespace: "shop" path: "/" send_all: true}`:       true,
+		`external {service: "gate" path: "/" drop_credentials: true}`:                 false,
 		`external {origin: "https://sso.example" path: "/" on_error: ON_ERROR_ALLOW}`: true,
 	} {
 		m, op, err := put(forService + text)
