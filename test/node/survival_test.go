@@ -133,6 +133,7 @@ func TestSurvival_ChecksAndTurningItOff(t *testing.T) {
 	all[0].rejects("namespace federate default --survive region --regions dc1,dc2,dc9", `"dc9" does not share`)
 	all[0].rejects("namespace federate default --survive region --regions dc2,dc3,dc4", "do not include this region")
 	all[0].rejects("namespace federate default --survive region --home dc3 --witness dc3", "cannot lead")
+	all[0].rejects("namespace federate default --home dc1 --wait 1s", "--wait requires --survive")
 	all[3].do("kv put regional 1")
 	all[0].rejects(enableSurvival, "in region dc4")
 	all[3].do("kv delete regional")

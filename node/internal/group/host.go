@@ -60,7 +60,7 @@ type Host struct {
 	founding sync.Mutex
 
 	mu sync.Mutex
-	// founded is a group that this server has created, and that is no peer yet.
+	// founded is a group that this server has created, and that is not a peer yet.
 	founded *pb.Region
 	// running is the ID of the group that was last run, and failure why its replica is not running.
 	running string

@@ -45,6 +45,8 @@ func (f survivalFlags) request(cmd *cobra.Command, namespace, home string) (*pb.
 		return nil, fault.Field("--survive", "must be node or region, not %q", *f.survive)
 	case req.GetSurvive() != pb.Survive_SURVIVE_REGION && (len(*f.regions) > 0 || *f.witness != ""):
 		return nil, fault.New(fault.Invalid, "--regions and --witness require --survive region")
+	case req.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED && cmd.Flags().Changed("wait"):
+		return nil, fault.New(fault.Invalid, "--wait requires --survive")
 	case req.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED:
 		return nil, nil
 	case cmd.Flags().Changed("adopt") || cmd.Flags().Changed("force"):
