@@ -81,7 +81,8 @@ func (i *Instances) deregister(ctx context.Context, c *Caller, key registry.Inst
 	if drain < 0 || drain > maxDrain {
 		return record.Result{}, fault.Field("drain", "%s is not between 0 and %s", drain, maxDrain)
 	}
-	w, until := i.writes.Of(ctx, c, o), time.Now().Add(drain)
+	// The end is stored in milliseconds. Rounding it down would shorten the drain.
+	w, until := i.writes.Of(ctx, c, o), time.Now().Add(drain+time.Millisecond).Truncate(time.Millisecond)
 	write, node := i.writes.Rewrite, nodeRemoval{writes: i.writes, node: key, with: w, caller: c}
 	if drain == 0 && service.Name == consulname.NodeService {
 		write = node.run
