@@ -64,7 +64,7 @@ func (c *carrier) carry(d *direction, b []byte, send func([]byte)) {
 // deliver sends what is due until the carrier is closed.
 func (c *carrier) deliver() {
 	defer close(c.ended)
-	urgent()
+	defer urgent()()
 	for {
 		wait, open := c.due()
 		if !open {

@@ -139,7 +139,7 @@ func up(r *unix.Ifreq) error {
 // start reads what the site sends, until close.
 func (s *space) start() {
 	s.ended.Go(func() {
-		urgent()
+		defer urgent()()
 		b := make([]byte, 1<<16)
 		for !s.closing.Load() {
 			if s.stop.wait(s.tun, time.Hour) && !s.drain(b) {

@@ -11,13 +11,19 @@ import (
 // shares no processor with its hosts. So what carries packets runs on threads of its own, before all others, and has room in the
 // runtime whatever else this process does.
 
-// urgent gives the calling goroutine such a thread, which ends with it. Processes started meanwhile are as urgent as ever. Without
+// urgent gives the calling goroutine such a thread until it calls release. Processes started meanwhile are as urgent as ever. Without
 // the right to ask for it, packets are as late as the machine makes them.
-func urgent() {
+//
+// The thread must not end with the goroutine: it may have started servers earlier, which would be killed with it.
+func urgent() (release func()) {
 	runtime.LockOSThread()
 	_ = unix.SchedSetAttr(0, &unix.SchedAttr{
 		Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK,
 	}, 0)
+	return func() {
+		_ = unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL}, 0)
+		runtime.UnlockOSThread()
+	}
 }
 
 // room lets so many more threads run Go code at once.
