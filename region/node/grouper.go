@@ -89,6 +89,9 @@ type grouper struct {
 	stopping   bool
 	held       bool // see hold
 	reaper     reaper
+	// pacer sets due when another group may follow those in flight, however small it is. It is nil within a region.
+	pacer *time.Timer
+	due   bool
 }
 
 func newGrouper(replica, boot uint64, maxGroups int, log *slog.Logger, m *metrics, leader *leaderCell) *grouper {
@@ -270,6 +273,7 @@ func (g *grouper) nextGroup(q *queue, ops []*pending) ([]*pending, uint64) {
 		ops = q.take(ops)
 	}
 	q.busy++
+	g.pace(q)
 	g.sequence++
 	g.inFlight = append(g.inFlight, g.sequence)
 	g.reaper.add(g.sequence, ops)

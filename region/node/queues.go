@@ -2,6 +2,7 @@ package node
 
 import (
 	"sync"
+	"time"
 
 	"supercluster/region/record"
 )
@@ -55,14 +56,33 @@ func (g *grouper) addProposersTo(q *queue, n int) {
 	}
 }
 
-// distantGroups is how many more groups are in flight if a commit takes a round trip between regions. A write then waits for
-// at most a small fraction of that time before it is proposed.
-const distantGroups = 62
+const (
+	// distantGroups is how many more groups are in flight if a commit takes a round trip between regions. A write then waits for
+	// at most a small fraction of that time before it is proposed.
+	distantGroups = 62
+	// distantPace, times the number of groups in flight, is the pause before the next one. Without it, the first writes of a
+	// burst would take all proposers, and the rest would wait for a whole round trip. Under load, 20 groups are in flight at a
+	// round trip of 80 ms, and 32 at 200 ms. Reads are paced in the same way.
+	distantPace = 200 * time.Microsecond
+)
 
-// pipeline makes the grouper propose without waiting for a larger group. It must be called before run.
+// pipeline makes the grouper propose without waiting for earlier groups. It must be called before run.
 func (g *grouper) pipeline() {
-	g.secondGroup = 1
 	g.addProposersTo(&g.queues[grouped], distantGroups)
+	g.pacer = time.AfterFunc(0, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.due = true
+		g.wake()
+	})
+}
+
+// pace begins the pause after a group that was taken from a queue.
+func (g *grouper) pace(q *queue) {
+	if g.pacer != nil && q == &g.queues[grouped] {
+		g.due = false
+		g.pacer.Reset(time.Duration(q.busy) * distantPace)
+	}
 }
 
 // canPropose reports whether a new group may be proposed. Without a leader the log would drop it. An operation that is still
@@ -72,7 +92,7 @@ func (g *grouper) canPropose() bool { return !g.held && g.leader.known() }
 // hasGroup reports whether a proposer may take a group from a queue now.
 func (g *grouper) hasGroup(q *queue) bool {
 	least := 1
-	if q == &g.queues[grouped] && q.busy > 0 {
+	if q == &g.queues[grouped] && q.busy > 0 && !g.due {
 		least = g.secondGroup
 	}
 	return q.len() >= least && g.canPropose() && !g.windowFull()

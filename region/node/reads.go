@@ -24,6 +24,8 @@ type reads struct {
 
 	// fresh is the time at which the newest answered ReadIndex was sent.
 	fresh atomic.Pointer[time.Time]
+	// busy counts the lanes that serve a batch.
+	busy atomic.Int64
 
 	mu    sync.Mutex
 	next  *readBatch
@@ -45,7 +47,7 @@ func newReads(leader *leaderCell, m *metrics) *reads {
 }
 
 // distantLanes is how many more ReadIndex requests are in flight between regions.
-const distantLanes = 15
+const distantLanes = 47
 
 // readLane serves one batch at a time.
 type readLane struct {
@@ -138,6 +140,9 @@ func (r *readLane) serveAll(ctx context.Context, log groupLog) {
 		select {
 		case <-ctx.Done():
 		case <-r.begin:
+			if busy := r.busy.Load(); busy > 0 { // let the batch grow
+				lifecycle.Sleep(ctx, time.Duration(busy)*distantPace)
+			}
 		}
 		r.mu.Lock()
 		batch := r.next
@@ -145,7 +150,9 @@ func (r *readLane) serveAll(ctx context.Context, log groupLog) {
 		r.ended = ctx.Err() != nil
 		r.mu.Unlock()
 		if batch != nil {
+			r.busy.Add(1)
 			batch.err = r.serve(ctx, log, batch)
+			r.busy.Add(-1)
 			close(batch.done)
 		}
 		if ctx.Err() != nil && r.close() {
