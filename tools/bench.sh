@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 release=e347c32
-name=${1:?"which benchmark: write, batch, read, etcd, registry, xds, fleet, replicas, envoy, traffic, features, builtin, mesh, redirect, guard, waf, policies, client, secrets, start, federation, release, ui or gate"}
+name=${1:?"which benchmark: write, batch, read, etcd, registry, xds, fleet, replicas, envoy, traffic, features, builtin, mesh, redirect, guard, waf, policies, client, secrets, start, federation, survival, release, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi
 mkdir -p .tools/bench

@@ -18,6 +18,7 @@ import (
 	"supercluster/bench/measure"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 )
@@ -176,8 +177,12 @@ func benchSurvival(ctx context.Context, opt options) (rows []measure.Row, err er
 	if err != nil {
 		return nil, err
 	}
+	reads, err := s.localReads(ctx)
+	if err != nil {
+		return nil, err
+	}
 	losses, err := s.loseRegions(ctx, records)
-	return slices.Concat(rows, other, losses), err
+	return slices.Concat(rows, other, reads, losses), err
 }
 
 func (s *stretched) compareWithEtcd(ctx context.Context, opt options, ours *etcdServer) ([]measure.Row, error) {
@@ -194,15 +199,8 @@ func (s *stretched) compareWithEtcd(ctx context.Context, opt options, ours *etcd
 	pair, put := etcdPair{ours, theirs}, etcdCalls[0]
 	opt.round *= 3 // a round must be many round trips long
 	one, err := alternateWithEtcd(opt, onePutRow, []string{"ms p50"}, func(side int, _ time.Duration) ([]float64, error) {
-		var took []float64
-		for range 15 {
-			began := time.Now()
-			if err := put.do(ctx, pair[side].clients[0], 0, nil); err != nil {
-				return nil, err
-			}
-			took = append(took, ms(time.Since(began)))
-		}
-		return []float64{measure.Median(took)}, nil
+		took, err := medianOf(15, func() error { return put.do(ctx, pair[side].clients[0], 0, nil) })
+		return []float64{took}, err
 	})
 	if err != nil {
 		return nil, err
@@ -222,6 +220,12 @@ func (s *stretched) otherNamespace(ctx context.Context, opt options) ([]measure.
 		return nil, err
 	}
 	defer plain.close()
+	// Both sets of servers share the machine, so what the group costs while it is idle does not show in the ratio of the rates.
+	const idle = 5 * time.Second
+	with, without := s.cpu(), plain.cpu()
+	lifecycle.Sleep(ctx, idle)
+	cost := measure.NewRow("seven idle servers", "ms CPU a second",
+		ms(s.cpu()-with)/idle.Seconds(), ms(plain.cpu()-without)/idle.Seconds(), "no group", 0, "")
 	opt.rounds *= 2
 	rows, err := alternateWithEtcd(opt, otherRow, []string{"op/s"}, func(side int, run time.Duration) ([]float64, error) {
 		return []*stretched{s, plain}[side].putRegional(ctx, 2*run)
@@ -229,7 +233,7 @@ func (s *stretched) otherNamespace(ctx context.Context, opt options) ([]measure.
 	for i := range rows {
 		rows[i].PeerName = "no group"
 	}
-	return rows, err
+	return append(rows, cost), err
 }
 
 func (s *stretched) putRegional(ctx context.Context, run time.Duration) ([]float64, error) {
@@ -254,47 +258,53 @@ func (s *stretched) putRegional(ctx context.Context, run time.Duration) ([]float
 	return []float64{float64(total) / time.Since(began).Seconds()}, err
 }
 
-// loseRegions kills the region that leads, over a short and then a long and lossy link.
-func (s *stretched) loseRegions(ctx context.Context, records int) (rows []measure.Row, err error) {
-	for i, c := range []struct {
-		roundTrip, bound time.Duration
-		loss             float64
-	}{{survivalRoundTrip, 5 * time.Second, 0}, {200 * time.Millisecond, 15 * time.Second, 0.01}} {
-		lost, next := s.Regions[i], s.Regions[1-i]
-		if err := s.Survive(ctx, lost); err != nil {
-			return nil, err
-		}
-		s.shape(c.roundTrip, c.loss)
-		pause, err := pauseOfLoss(ctx, lost, next)
+// localReads measures a config read and a lookup in a region that does not lead the group.
+func (s *stretched) localReads(ctx context.Context) (rows []measure.Row, err error) {
+	conn := s.Regions[1].Conns[0]
+	instance := &pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "web", Id: "a", Address: "192.0.2.1", Port: 80}}
+	if _, err := pb.NewRegistryServiceClient(conn).RegisterInstance(ctx, instance); err != nil {
+		return nil, err
+	}
+	for _, read := range []struct {
+		name string
+		do   func() error
+	}{
+		{"config read in another region", func() error {
+			_, err := pb.NewConfigServiceClient(conn).GetConfig(ctx, &pb.GetConfigRequest{Name: movedPrefix + "0"})
+			return err
+		}},
+		{"lookup in another region", func() error {
+			_, err := pb.NewRegistryServiceClient(conn).Lookup(ctx, &pb.LookupRequest{Service: "web"})
+			return err
+		}},
+	} {
+		took, err := medianOf(100, read.do)
 		if err != nil {
 			return nil, err
 		}
-		name := fmt.Sprintf("pause after a loss, %v, %.0f%% lost, %d records", c.roundTrip, 100*c.loss, records)
-		rows = append(rows, measure.Row{Name: name, Unit: "ms", Ours: ms(pause), Bound: ms(c.bound)})
-		if err := lost.StartAll(ctx); err != nil {
-			return nil, err
-		}
-		if _, _, err := lost.AwaitGroup(ctx, survivalVoters); err != nil {
-			return nil, err
-		}
+		rows = append(rows, measure.Row{Name: read.name, Unit: "ms p50", Ours: took, Bound: ms(survivalRoundTrip) / 10})
 	}
 	return rows, nil
 }
 
-// pauseOfLoss kills a region, and returns the time until another has written a key and a config entry.
-func pauseOfLoss(ctx context.Context, lost, next *fleet.Region) (time.Duration, error) {
-	began := time.Now()
-	if err := lost.KillAll(); err != nil {
-		return 0, err
-	}
-	err := wait.Poll(ctx, time.Minute, 10*time.Millisecond, func() error {
-		_, err := pb.NewKVServiceClient(next.Conns[0]).PutKey(ctx, &pb.PutKeyRequest{Put: &pb.KeyPut{Key: []byte("after")}})
-		if err == nil {
-			_, err = pb.NewConfigServiceClient(next.Conns[0]).PutConfig(ctx, &pb.PutConfigRequest{Config: &pb.Config{Name: "after"}})
+// medianOf returns the median time of n calls, in milliseconds.
+func medianOf(n int, call func() error) (float64, error) {
+	var took []float64
+	for range n {
+		began := time.Now()
+		if err := call(); err != nil {
+			return 0, err
 		}
-		return err
-	})
-	return time.Since(began), err
+		took = append(took, ms(time.Since(began)))
+	}
+	return measure.Median(took), nil
+}
+
+func (s *stretched) cpu() (total time.Duration) {
+	for _, r := range s.Regions {
+		total += (&etcdServer{members: r.Servers}).cpu()
+	}
+	return total
 }
 
 func survivalRules(options) []gate.Rule {
