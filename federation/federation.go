@@ -147,6 +147,8 @@ type Federation struct {
 	relays     *relays
 	gauges     metric.Registration
 	forwards   atomic.Int64 // forwarded calls of peers that are being executed
+	// hosted is the federation of this server's replica of a group, while that runs.
+	hosted atomic.Pointer[Federation]
 }
 
 // New returns a Federation that does not run yet. It owns the socket.
@@ -244,6 +246,10 @@ func (f *Federation) Addr() net.Addr { return f.endpoint.Addr() }
 func (f *Federation) Run(ctx context.Context) error {
 	defer func() { _ = f.gauges.Unregister() }() // fails if the meter is already closed at shutdown
 	defer f.relays.Close()
+	if host := f.cfg.Host; host != nil {
+		host.hosted.Store(f)
+		defer host.hosted.Store(nil)
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
 		f.endpoint.Run, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.load.Run, f.exports.Run, f.contact.run, f.gate.Run,

@@ -71,6 +71,13 @@ func (h Homes) Forward(ctx context.Context, region [16]byte, c *ForwardedCall) (
 	if err != nil {
 		return nil, err
 	}
+	if replica := f.hosted.Load(); replica != nil && replica.here.Identity.RegionID == region {
+		return f.forwardToReplica(ctx, replica, body)
+	}
+	return f.forwardOnLink(ctx, region, body)
+}
+
+func (f *Federation) forwardOnLink(ctx context.Context, region [16]byte, body []byte) ([]byte, error) {
 	if leads, _ := f.here.Store.Leads(); leads {
 		return f.relays.forward(ctx, region, body)
 	}

@@ -43,6 +43,25 @@ func (f *Federation) hostedAt(peer *pb.Region) string {
 	return ""
 }
 
+// forwardToReplica has this server's replica of the group answer a call, so that the call depends on no other server but the
+// group's leader. A replica that has lost the leader leaves it to the link, which may reach another one.
+func (f *Federation) forwardToReplica(ctx context.Context, replica *Federation, body []byte) ([]byte, error) {
+	// The values of ctx describe the client, which the group must know only from the call.
+	deadline, _ := ctx.Deadline() // Forward has set one
+	call, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	answer, err := replica.answerForward(call, f.here.Identity.RegionID, body)
+	if !fault.Is(err, fault.Unavailable) || ctx.Err() != nil {
+		return answer, err
+	}
+	answer, onLink := f.forwardOnLink(ctx, replica.here.Identity.RegionID, body)
+	if fault.Is(onLink, fault.Unavailable) {
+		return nil, err
+	}
+	return answer, onLink
+}
+
 // OpenTunnels starts to carry the Raft traffic of a group between the servers of its member regions.
 func (f *Federation) OpenTunnels(group *pb.Group) *link.Tunnels {
 	return f.endpoint.OpenTunnels(func(region [16]byte) bool {

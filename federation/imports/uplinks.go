@@ -105,6 +105,7 @@ func (l *Uplinks) run(ctx context.Context, p *peering.Peer) error {
 	}
 	if p.Doc.GetGroup() != nil { // a server whose replica is not running yet answers as its own region
 		cfg.DialTimeout, cfg.BackoffMax, cfg.RefusedWait, cfg.PreferredRetry = 2*time.Second, time.Second, time.Second, time.Second
+		cfg.Spread = true
 	}
 	kept, err := l.cfg.NewLink(cfg)
 	if err != nil {

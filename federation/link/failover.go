@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"supercluster/internal/base/fault"
@@ -11,6 +12,9 @@ import (
 
 // failoverEvery is how often a link checks whether to switch to another server of its peer.
 const failoverEvery = time.Second
+
+// overlapAfter is the pause before the next attempt begins, if the servers of a peer are spread over regions.
+const overlapAfter = 100 * time.Millisecond
 
 // preferredRetry is the default pause after an attempt to reach the preferred server.
 const preferredRetry = 30 * time.Second
@@ -50,21 +54,43 @@ func (l *Link) quiet() bool { return l.cfg.Quiet != nil && l.cfg.Quiet() }
 func (l *Link) dialOther(ctx context.Context, address string) (next *Conn, at string) {
 	all := l.cfg.Addresses()
 	after := slices.Index(all, address) + 1 // in turn, or the link could alternate between two servers of a minority
-	for _, other := range slices.Concat(all[after:], all[:after]) {
-		if other == address {
-			continue
-		}
-		next, _, err := l.attempt(ctx, other, l.cfg.DialTimeout)
-		if err != nil {
-			continue
-		}
-		if !l.quiet() { // the current server responds again: only the network was interrupted
-			next.Close(nil)
-			return nil, ""
-		}
-		return next, other
+	others := slices.DeleteFunc(slices.Concat(all[after:], all[:after]), func(other string) bool { return other == address })
+	next, at = l.dialFirst(ctx, others)
+	if next != nil && !l.quiet() { // the current server responds again: only the network was interrupted
+		next.Close(nil)
+		return nil, ""
 	}
-	return nil, ""
+	return next, at
+}
+
+// dialFirst tries the addresses in order, and returns the first connection, or nil.
+func (l *Link) dialFirst(ctx context.Context, addresses []string) (first *Conn, at string) {
+	ctx, connected := context.WithCancel(ctx)
+	defer connected()
+	var mu sync.Mutex
+	var attempts sync.WaitGroup
+	for i := 0; i < len(addresses) && ctx.Err() == nil; i++ {
+		turn, next := context.WithCancel(ctx)
+		attempts.Go(func() {
+			defer next()
+			c, _, err := l.attempt(ctx, addresses[i], l.cfg.DialTimeout)
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil && first == nil {
+				first, at = c, addresses[i]
+				connected()
+			} else if err == nil {
+				c.Close(nil)
+			}
+		})
+		if l.cfg.Spread {
+			lifecycle.Sleep(turn, overlapAfter)
+		} else {
+			<-turn.Done()
+		}
+	}
+	attempts.Wait()
+	return first, at
 }
 
 // Prefer names the address of the peer's best server; empty means any. The link switches to it as soon as it can, but not
@@ -81,7 +107,7 @@ func (l *Link) Prefer(address string) {
 func (l *Link) preferredAddress(address string) string {
 	l.mu.Lock()
 	to, due := l.preferred, !time.Now().Before(l.preferAfter)
-	stay := to == "" || to == address || l.backlog || !due
+	stay := to == "" || to == address || l.backlog && !l.cfg.Spread || !due
 	l.mu.Unlock()
 	if stay || !slices.Contains(l.cfg.Addresses(), to) {
 		return ""

@@ -86,3 +86,33 @@ func TestLink_Prefer(t *testing.T) {
 		}
 	})
 }
+
+// The servers of a lost region do not delay the switch to one elsewhere, and a backlog does not delay the return.
+func TestLink_Spread(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const distant = "1.0.0.3:9000"
+		own := ""
+		var quiet atomic.Bool
+		k := startLink(t, func(sim *network, server *Config, cfg *LinkConfig) {
+			_, own = sim.add(*server)
+			cfg.Addresses = func() []string { return []string{own, "1.0.0.8:9000", "1.0.0.9:9000", distant} }
+			cfg.Quiet, cfg.Spread = quiet.Load, true
+		})
+		defer k.stop()
+		k.waitFor(Up, time.Second)
+		moves := func(to string) {
+			t.Helper()
+			if !wait.Until(2*time.Second, 10*time.Millisecond, func() bool { return k.link.Status().Address == to }) {
+				t.Fatalf("the link has not moved to %s: %+v", to, k.link.Status())
+			}
+		}
+		k.router.set(func(r *router) { r.dead = own })
+		quiet.Store(true)
+		moves(distant)
+		quiet.Store(false)
+		k.router.set(func(r *router) { r.dead = "" })
+		k.link.Backlog(true)
+		k.link.Prefer(own)
+		moves(own)
+	})
+}

@@ -42,6 +42,9 @@ type LinkConfig struct {
 	// Quiet reports whether requests over the current connection get no response. While it returns true, the link also
 	// tries the peer's other servers. If Quiet is nil, the link tries them only after the connection has ended.
 	Quiet func() bool
+	// Spread is set if the peer's servers are in several regions, so that many can fail together. The link then overlaps its
+	// attempts to reach another server, and switches to the preferred one despite a backlog.
+	Spread bool
 	// Jitter returns random numbers from 0 to 1; nil stands for math/rand. A pause lasts between one half of its nominal
 	// length and all of it.
 	Jitter func() float64

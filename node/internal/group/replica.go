@@ -26,8 +26,9 @@ import (
 )
 
 const (
-	// electionTimeout is five round trips of 200 ms. An election starts after one to two of them.
-	electionTimeout = time.Second
+	// electionTimeout is four round trips of 200 ms. An election starts after one to two timeouts, so writes resume within
+	// 5 s even after two split votes.
+	electionTimeout = 800 * time.Millisecond
 	// replaceAfter is longer than the restart of a server, which should not change the voters.
 	replaceAfter = 30 * time.Second
 	returnAfter  = time.Minute
