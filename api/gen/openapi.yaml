@@ -15242,6 +15242,11 @@ components:
                     additionalProperties:
                         type: boolean
                     description: Whether a link accepts shared access, by the UID of the local tenant. Links without a setting are omitted.
+                unrestricted_access:
+                    type: array
+                    items:
+                        type: string
+                    description: The UIDs of the local tenants whose link accepts shared access with the default ceiling, and which have revoked none of it locally.
             description: PeerSetup holds a region's settings for one of its peers.
         PeerTrust:
             type: object

@@ -65,7 +65,7 @@ func readSetup(r state.Reader) (*pb.RegionSetup, error) {
 		for _, l := range links {
 			if t := tenants[l.Tenant]; t != nil {
 				p.Links[hex.EncodeToString(l.Remote[:])], setup.Tenants[t.GetUid()] = t.GetUid(), t.GetName()
-				if err := readAccess(r, t, p); err != nil {
+				if err := readAccess(r, regions[0].ID, t, p); err != nil {
 					return nil, err
 				}
 			}

@@ -226,8 +226,16 @@ func (s *lostSetup) tenant(ctx context.Context, uid, name string) (*pb.Tenant, e
 	return s.tenants[uid], nil
 }
 
-// recoverImports restores the import selector and then the tenant links of each peer.
+// recoverImports restores the import selector and the tenant links of each peer, and then what the links accept.
 func (s *lostSetup) recoverImports(ctx context.Context) error {
+	if err := s.eachPeer(ctx, s.recoverImport); err != nil {
+		return err
+	}
+	return s.eachPeer(ctx, s.recoverAccess)
+}
+
+// eachPeer calls restore with the present setup of each peer, and the one in the copy.
+func (s *lostSetup) eachPeer(ctx context.Context, restore func(ctx context.Context, have, want *pb.PeerSetup) error) error {
 	var have *pb.RegionSetup
 	err := s.f.here.Read(func(r state.Reader) (err error) {
 		have, err = readSetup(r)
@@ -235,7 +243,7 @@ func (s *lostSetup) recoverImports(ctx context.Context) error {
 	})
 	for _, want := range s.doc.GetSetup().GetPeers() {
 		if p := findPeer(have, want.GetId()); err == nil && p != nil {
-			err = s.recoverImport(ctx, p, want)
+			err = restore(ctx, p, want)
 		}
 	}
 	return err

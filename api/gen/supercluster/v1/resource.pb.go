@@ -3463,8 +3463,10 @@ type PeerSetup struct {
 	ImportSelector []byte `protobuf:"bytes,6,opt,name=import_selector,json=importSelector,proto3" json:"import_selector,omitempty"`
 	// Whether a link accepts shared access, by the UID of the local tenant. Links without a setting are omitted.
 	AcceptsAccess map[string]bool `protobuf:"bytes,7,rep,name=accepts_access,json=acceptsAccess,proto3" json:"accepts_access,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The UIDs of the local tenants whose link accepts shared access with the default ceiling, and which have revoked none of it locally.
+	UnrestrictedAccess []string `protobuf:"bytes,8,rep,name=unrestricted_access,json=unrestrictedAccess,proto3" json:"unrestricted_access,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *PeerSetup) Reset() {
@@ -3542,6 +3544,13 @@ func (x *PeerSetup) GetImportSelector() []byte {
 func (x *PeerSetup) GetAcceptsAccess() map[string]bool {
 	if x != nil {
 		return x.AcceptsAccess
+	}
+	return nil
+}
+
+func (x *PeerSetup) GetUnrestrictedAccess() []string {
+	if x != nil {
+		return x.UnrestrictedAccess
 	}
 	return nil
 }
@@ -4205,7 +4214,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10SecretVotesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x9c\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xcd\x03\n" +
 	"\tPeerSetup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
@@ -4213,7 +4222,8 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\aremoved\x18\x04 \x01(\bR\aremoved\x12;\n" +
 	"\x05links\x18\x05 \x03(\v2%.supercluster.v1.PeerSetup.LinksEntryR\x05links\x12'\n" +
 	"\x0fimport_selector\x18\x06 \x01(\fR\x0eimportSelector\x12T\n" +
-	"\x0eaccepts_access\x18\a \x03(\v2-.supercluster.v1.PeerSetup.AcceptsAccessEntryR\racceptsAccess\x1a8\n" +
+	"\x0eaccepts_access\x18\a \x03(\v2-.supercluster.v1.PeerSetup.AcceptsAccessEntryR\racceptsAccess\x12/\n" +
+	"\x13unrestricted_access\x18\b \x03(\tR\x12unrestrictedAccess\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
