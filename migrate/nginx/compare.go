@@ -58,6 +58,9 @@ var (
 
 // fork tests a value of the directive n.
 func (c *converter) fork(w condition, n *node, v value, t comparison) []branch {
+	if v.name() == "path" {
+		t.regex = c.withFinalLineFeed(t.regex, t.fold)
+	}
 	p, name := c.patternFor(t, v), v.name()
 	if p == nil {
 		return w.always(undecided)

@@ -71,7 +71,7 @@ func TestImport_FollowsARewriteOnce(t *testing.T) {
 }
 
 func TestImport_NamesAndNarrowsClosedRoutes(t *testing.T) {
-	for location, want := range map[string]string{`^/(?=adm)\w+`: "/adm", `(?<!/pub)/key$`: ".*/key"} {
+	for location, want := range map[string]string{`^/(?=adm)\w+`: "/adm", `(?<!/pub)/key$`: `.*/key(?:(?i:%0A)|\n)?`} {
 		r := convert(t, "location ~ "+location+" { deny all; } location / { proxy_pass http://app; }")
 		r.wantNote("location ~", conversion.Manual, "it has a look")
 		if route := documents[*pb.Route](r)[0]; !strings.HasSuffix(route.GetName(), "-closed") || route.GetMatch().GetRegex()+route.GetMatch().GetStartsWith() != want {

@@ -96,6 +96,9 @@ func (c *converter) addLocation(l *level, n *node, static []location) []location
 		}
 		path = ""
 	case "~", "~*":
+		if n.contains(restricts) {
+			path = c.withFinalLineFeed(path, modifier == "~*")
+		}
 		if loc.pattern, err = c.compile(path, modifier == "~*", true); err == nil {
 			l.regexes.list = append(l.regexes.list, loc)
 			return static
@@ -107,7 +110,7 @@ func (c *converter) addLocation(l *level, n *node, static []location) []location
 		n.Manual("The location is left out, because %v. Write routes for it, with `priority` and `match.except` in the place of a lookaround.", err)
 	}
 	if n.contains(restricts) {
-		wider, err := c.compile(widen(path), modifier == "~*", true)
+		wider, err := c.compile(c.withFinalLineFeed(widen(path), modifier == "~*"), modifier == "~*", true)
 		if err != nil || wider.matches("/") {
 			l.barrier = n
 		} else {

@@ -50,7 +50,7 @@ func TestImport_NeverServesScriptsAsFiles(t *testing.T) {
 		location ~ \.php$ { include fastcgi_params; fastcgi_index index.php; fastcgi_pass php:9000; }
 	}`)
 	r.wantManual("index", "try_files $uri $uri/", "try_files $uri /old", "ssi", "fastcgi_pass")
-	r.wantRoutes(`.*\.php 501`, "/pages 501", "/old files", "files")
+	r.wantRoutes(`.*\.php(?:(?i:%0A)|\n)? 501`, "/pages 501", "/old files", "files")
 	for _, route := range documents[*pb.Route](r) {
 		if strings.Contains(route.GetFiles().String(), "php") {
 			t.Errorf("a route serves a script: %v", route)

@@ -67,6 +67,9 @@ server {
     location /dir/ { proxy_pass http://127.0.0.1:@B2@; }
     location /adm { deny all; }
     location /@private { deny all; }
+    location ~ ^/metrics$ { deny all; }
+    location ~ \.env$ { deny all; }
+    location /tested/ { if ($uri ~ \.bak$) { return 403; } proxy_pass http://127.0.0.1:@B1@; }
     location /inner { proxy_set_header X-Inner location; add_header X-Inner location; proxy_pass http://127.0.0.1:@B1@; }
     location /named/ { proxy_pass http://internal/app/; }
     location /host { proxy_set_header Host $host; proxy_pass http://internal; }
@@ -141,6 +144,10 @@ func nginxRoutingTraps(p *pair) {
 		request{path: "/x/..%2Fadm", want: refused("403")},
 		request{path: "/%61dm", want: refused("403")},
 		request{path: "/%40private", want: refused("403")},
+		request{path: "/metrics%0a", want: refused("403")},
+		request{path: "/a.env%0A", want: refused("403")},
+		request{path: "/tested/a.bak%0a", want: refused("403")},
+		request{path: "/metrics%0a%0a", want: observation{"backend": "B1"}},
 		request{path: "/both/a//b", want: reaches("B2", "/v2/a/b")},
 		request{path: "/a//b%2Fc", want: observation{"uri": "/a//b%2Fc"}},
 	)
