@@ -14,7 +14,7 @@ RELEASE_FLAGS = -trimpath -buildvcs=false -pgo="$(PGO)"
 CHAOS = CGO_ENABLED=0 go run $(RELEASE_FLAGS) ./chaos
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint format-check vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint format-check vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-survival chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -170,6 +170,10 @@ chaos: build tools released ## run 20 fault plans in one process, then leader fa
 
 chaos-full: build ## run 12 fault plans on real processes, on an idle machine: SEEDS=n FROM=m make chaos-full
 	$(CHAOS) full --binary bin/supercluster --seeds $(SEEDS) --from $(FROM)
+
+chaos-survival: ## run 20 fault plans against a namespace that survives its region (15 minutes): SEEDS=n FROM=m make chaos-survival
+	CGO_ENABLED=0 go build $(RELEASE_FLAGS) -overlay "$$(tools/overlay.sh hasty_group .generate/hasty_group)" -o bin/supercluster-hasty ./cmd/supercluster
+	$(CHAOS) survival --binary bin/supercluster-hasty --seeds $(if $(filter file,$(origin SEEDS)),20,$(SEEDS)) --from $(FROM)
 
 chaos-bugs: ## check that the tests and the fault plans find each seeded bug
 	go run ./chaos bugs

@@ -17,6 +17,7 @@ import (
 	"supercluster/chaos/full"
 	"supercluster/chaos/inproc"
 	"supercluster/chaos/internal/actions"
+	"supercluster/chaos/internal/survival"
 	"supercluster/chaos/leaders"
 	"supercluster/chaos/load"
 	"supercluster/chaos/power"
@@ -37,6 +38,7 @@ var scenes = []scene{
 	{"demo", "a step-by-step tour: one region, then three, with Envoy and gRPC clients under load", 3 * time.Minute, demo.Scene},
 	{"inproc", "run seeded fault schedules against three regions in one process", 0, inproc.Scene},
 	{"full", "run the same schedules against real processes: kills, pauses, partitions, disk and clock faults; requires root", 0, full.Scene},
+	{"survival", "run seeded faults against a namespace that survives its region, on real processes", 0, survival.Scene},
 	{"bugs", "check that the tests and the seeds detect the seeded bugs", 0, bugs.Scene},
 	{"leaders", "kill leaders and the servers that Envoy is connected to, under load", 10 * time.Minute, leaders.Scene},
 	{"rates", "enforce a global limit of 1,000 requests per second across three servers and two Envoys, while each server is killed in turn", 5 * time.Minute, rates.Scene},

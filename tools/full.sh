@@ -66,6 +66,7 @@ bench              | the benchmark gate                              | bench BEN
 demo               | the tour                                        | demo                 | $regions $traffic chaos/
 chaos              | fault plans, killed leaders and upgrades        | chaos                | $regions limits/ chaos/
 chaos-full         | fault plans on real processes                   | chaos-full           | $regions chaos/
+chaos-survival     | fault plans on a group of regions               | chaos-survival       | $regions api/ chaos/
 chaos-bugs         | seeded bugs, which tests and faults must find   | chaos-bugs           | $regions chaos/ tools/overlay.sh
 chaos-scenes       | lost regions and long partitions                | chaos-scenes         | $regions chaos/
 chaos-power        | power loss and corrupted files                  | chaos-power          | $store chaos/

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Each patch applies to the product as it is, and is that of a listed bug or of the next release.
+// Each patch applies to the product as it is, and is that of a listed bug or of another build for tests.
 func TestPatches(t *testing.T) {
-	listed := map[string]bool{"next_release": true}
+	listed := map[string]bool{"next_release": true, "hasty_group": true}
 	for _, b := range bugs {
 		listed[b.name] = true
 	}

@@ -15,7 +15,7 @@ import (
 // seeds is how many seeds may pass over a bug before it counts as missed.
 const seeds = 3
 
-// found is what a run of the in-process tier found.
+// found is what a chaos run found.
 type found struct {
 	checker string
 	seed    uint64
@@ -24,7 +24,11 @@ type found struct {
 
 // chaos runs seeds of the bug's focus: the first without the bug, which must pass, then with it until one is violated.
 func (b bug) chaos(dir string) (found, error) {
-	right, wrong, err := b.build(dir, "build", "./chaos")
+	program := "./chaos"
+	if b.inGroup() {
+		program = "./cmd/supercluster"
+	}
+	right, wrong, err := b.build(dir, "build", program)
 	if err != nil {
 		return found{}, err
 	}
@@ -48,7 +52,12 @@ func (b bug) chaos(dir string) (found, error) {
 // seed runs one seed and reads its report. A run that does not pass has one too.
 func (b bug) seed(program, dir string, seed uint64) (*report.Report, []byte, error) {
 	out := filepath.Join(dir, fmt.Sprintf("%s-%d", filepath.Base(program), seed))
-	text, failed := exec.Command(program, "inproc", "--focus", b.focus, "--seeds", "1", "--from", fmt.Sprint(seed), "--out", out).CombinedOutput()
+	args := []string{program, "inproc"}
+	if b.inGroup() {
+		args = []string{os.Args[0], "survival", "--binary", program}
+	}
+	args = append(args, "--focus", b.focus, "--seeds", "1", "--from", fmt.Sprint(seed), "--out", out)
+	text, failed := exec.Command(args[0], args[1:]...).CombinedOutput()
 	raw, err := os.ReadFile(filepath.Join(out, fmt.Sprintf("seed-%d", seed), "report.json"))
 	if err != nil {
 		return nil, text, fmt.Errorf("no report: %w (the run: %v)", err, failed)

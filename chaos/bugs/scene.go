@@ -19,7 +19,8 @@ import (
 )
 
 // bug is the name of a patch, the test that must fail with it, and the focus of the in-process tier by which a chaos run must find it.
-// A bug without a focus is caused by operator actions, which that tier does not have.
+// A bug without a focus is caused by operator actions, which that tier does not have. A bug without a test is in the group, and
+// its focus is one of the survival tier.
 type bug struct {
 	name, pkg, scenario, focus string
 }
@@ -39,6 +40,9 @@ var bugs = []bug{
 	{"heal_skips_setup", "./federation", "TestOperatorActions", ""},
 	{"remove_fails_open", "./federation", "TestOperatorActions", ""},
 	{"relay_serves_removed", "./federation", "TestOperatorActions", ""},
+	{name: "group_reads_replica", focus: "cut-off"},
+	{name: "group_repeats_write", focus: "flap"},
+	{name: "group_drops_leases", focus: "kill-region"},
 }
 
 // Scene looks for each seeded bug.
@@ -83,20 +87,25 @@ func (b bug) find() (string, error) {
 		return "", err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	start := time.Now()
-	if err := b.caught(dir); err != nil {
-		return "", fmt.Errorf("by the test %s: %w", b.scenario, err)
+	var by []string
+	if !b.inGroup() {
+		start := time.Now()
+		if err := b.caught(dir); err != nil {
+			return "", fmt.Errorf("by the test %s: %w", b.scenario, err)
+		}
+		by = append(by, fmt.Sprintf("test %s in %.0f s", b.scenario, time.Since(start).Seconds()))
 	}
-	line := fmt.Sprintf("test %s in %.0f s", b.scenario, time.Since(start).Seconds())
-	if b.focus == "" {
-		return line, nil
+	if b.focus != "" {
+		f, err := b.chaos(dir)
+		if err != nil {
+			return "", fmt.Errorf("by chaos --focus %s: %w", b.focus, err)
+		}
+		by = append(by, fmt.Sprintf("chaos --focus %s, seed %d in %.0f s: %s", b.focus, f.seed, f.took.Seconds(), f.checker))
 	}
-	f, err := b.chaos(dir)
-	if err != nil {
-		return "", fmt.Errorf("by chaos --focus %s: %w", b.focus, err)
-	}
-	return fmt.Sprintf("%s; chaos --focus %s, seed %d in %.0f s: %s", line, b.focus, f.seed, f.took.Seconds(), f.checker), nil
+	return strings.Join(by, "; "), nil
 }
+
+func (b bug) inGroup() bool { return b.scenario == "" }
 
 // caught runs the scenario on the right build and on the one with the bug.
 func (b bug) caught(dir string) error {

@@ -44,6 +44,13 @@ type Options struct {
 	Converge  time.Duration // from healing until digests are equal
 	Slack     time.Duration // by which a declared age may be too small: clocks are read at different moments
 	Federated bool          // the history has several regions that exchange records
+	Group     *Group        // replaces Federated
+}
+
+// Group describes a history whose regions are the stores of a group. The names of their nodes are REGION/NODE.
+type Group struct {
+	// Moving is a store that changes its home. Only its linearizability is checked, because each home has its own revisions.
+	Moving string
 }
 
 // All runs every checker on a history.
@@ -55,10 +62,19 @@ func All(lines []history.Line, o Options) ([]Result, error) {
 	var all []Result
 	regions := regionsOf(ops)
 	for _, region := range regions {
-		all = append(all, Linearizable(ops, region, o.Limit), Revisions(ops, region), Watches(lines, ops, region))
+		all = append(all, Linearizable(ops, region, o.Limit))
+		if o.Group == nil || region != o.Group.Moving {
+			all = append(all, Revisions(ops, region), Watches(lines, ops, region))
+		}
 	}
 	if keys := keyHistories(lines); len(keys) > 0 {
 		all = append(all, keys.leases(), keys.locks(), keys.watches())
+	}
+	if o.Group != nil {
+		if cuts := minorities(lines); len(cuts) > 0 {
+			all = append(all, cuts.check(lines, ops))
+		}
+		return append(all, Converged(lines, o.Converge), Recovered(lines)), nil
 	}
 	if !o.Federated {
 		return all, nil

@@ -38,7 +38,13 @@ func (r *Run) live(ctx context.Context, w World) error {
 		return fmt.Errorf("the regions did not start: %w", err)
 	}
 	for i, region := range w.Regions() {
-		r.sites = append(r.sites, &Site{Region: region, run: r, name: r.Plan.Regions[i].Name})
+		site := &Site{Region: region, run: r}
+		if store, ok := region.(Store); ok {
+			site.name = store.StoreName()
+		} else {
+			site.name = r.Plan.Regions[i].Name
+		}
+		r.sites = append(r.sites, site)
 	}
 	if err := r.watch(ctx); err != nil {
 		return err

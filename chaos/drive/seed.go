@@ -72,7 +72,9 @@ func (t *Tier) lived(ctx context.Context, p *schedule.Plan, dir, path string) (*
 	if err != nil {
 		return nil, err
 	}
-	r, err := report.Make(p, lines, limits)
+	options := limits
+	options.Group = t.Group
+	r, err := report.Make(p, lines, options)
 	if err == nil && !r.Passed() {
 		keep(world, dir)
 	}

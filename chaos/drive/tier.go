@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"supercluster/chaos/check"
 	"supercluster/chaos/history"
 	"supercluster/chaos/schedule"
 	"supercluster/region/record"
@@ -16,6 +17,8 @@ type Tier struct {
 
 	Options schedule.Options            // of every seed; its Tier is the name of the tier
 	Focuses map[string]schedule.Options // of runs of one kind of fault
+	// Vary, if set, changes the plan of each seed.
+	Vary func(*schedule.Plan)
 	// Fixed says that a saved plan must have the regions of Options.
 	Fixed bool
 
@@ -24,6 +27,8 @@ type Tier struct {
 	// Overtime is how much longer than their plan all nemeses together may take.
 	Overtime time.Duration
 	Pace     Pace
+	// Group is set if the world has the stores of a group, which need other checks than regions that exchange records.
+	Group *check.Group
 
 	// Around, where it is set, does what all runs need before them and after them, or leaves them out.
 	Around func(ctx context.Context, runs func() error) error
@@ -79,6 +84,12 @@ type Region interface {
 	Now(context.Context) (record.Positions, error)
 	// State is all that clients wrote and the region has, linearizably.
 	State(context.Context) (*history.State, error)
+}
+
+// Store is a Region whose servers are in several regions of the plan. Its name takes the place of a region's in the history.
+type Store interface {
+	Region
+	StoreName() string
 }
 
 // Server is what a client asks. Keys are those of histories; see ConfigKey.

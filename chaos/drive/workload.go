@@ -49,6 +49,9 @@ func (t *Tier) Plans(focus string, from uint64, n int) ([]schedule.Plan, error) 
 	var all []schedule.Plan
 	for i := range n {
 		all = append(all, schedule.Expand(from+uint64(i), o))
+		if t.Vary != nil {
+			t.Vary(&all[i])
+		}
 	}
 	return all, nil
 }

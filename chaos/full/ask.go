@@ -5,12 +5,12 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/chaos/drive"
+	"supercluster/chaos/fleet"
 	"supercluster/chaos/history"
+	"supercluster/chaos/internal/remote"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
@@ -24,16 +24,29 @@ var linearizable = &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEA
 
 // server is one server of a region, as clients see it.
 type server struct {
+	remote.Server
 	site *site
 	name string
-	conn *grpc.ClientConn
-	etcd *grpc.ClientConn
+}
+
+var _ drive.KeyServer = server{}
+
+func (s *site) connectEtcd() error {
+	place := fleet.PlaceOf(s.world.wan, s.Name)
+	for _, address := range s.Etcd {
+		conns, err := place.Connect(address, 1)
+		if err != nil {
+			return err
+		}
+		s.etcd = append(s.etcd, conns...)
+	}
+	return nil
 }
 
 // Serving gives all: a client does not know which of them run.
 func (s *site) Serving() (all []drive.Server) {
 	for n, conn := range s.Conns {
-		all = append(all, server{s, s.Nodes[n], conn, s.etcd[n]})
+		all = append(all, server{remote.Server{Native: conn, Etcd: s.etcd[n]}, s, s.Nodes[n]})
 	}
 	return all
 }
@@ -48,7 +61,7 @@ func (s server) Write(ctx context.Context, w *drive.Write) (refused bool, revisi
 		revision, err = s.writeInstance(ctx, w.Call.Steps[0], options)
 	} else {
 		var answer *pb.TxnResponse
-		answer, err = pb.NewConfigServiceClient(s.conn).Txn(ctx, transaction(w.Call, options))
+		answer, err = pb.NewConfigServiceClient(s.Native).Txn(ctx, remote.Transaction(w.Call, options))
 		refused, revision = !answer.GetSucceeded(), answer.GetHeader().GetRevision()
 	}
 	if err != nil {
@@ -59,7 +72,7 @@ func (s server) Write(ctx context.Context, w *drive.Write) (refused bool, revisi
 
 func (s server) writeInstance(ctx context.Context, step history.Step, options *pb.WriteOptions) (uint64, error) {
 	service, id, _ := strings.Cut(drive.NameOf(step.Key), "/")
-	client := pb.NewRegistryServiceClient(s.conn)
+	client := pb.NewRegistryServiceClient(s.Native)
 	if step.Do == history.DoDelete {
 		answer, err := client.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{Service: service, Id: id, Options: options})
 		return answer.GetHeader().GetRevision(), err
@@ -70,28 +83,9 @@ func (s server) writeInstance(ctx context.Context, step history.Step, options *p
 	return answer.GetHeader().GetRevision(), err
 }
 
-func transaction(call *history.Call, options *pb.WriteOptions) *pb.TxnRequest {
-	out := &pb.TxnRequest{Options: options}
-	for _, e := range call.Compare {
-		compare := &pb.Compare{Name: drive.NameOf(e.Key), Target: pb.Compare_TARGET_VALUE, Operator: pb.Compare_OPERATOR_EQUAL, Value: []byte(e.Value)}
-		if e.Value == "" {
-			compare = &pb.Compare{Name: drive.NameOf(e.Key), Target: pb.Compare_TARGET_CREATE_REVISION, Operator: pb.Compare_OPERATOR_EQUAL}
-		}
-		out.Compare = append(out.Compare, compare)
-	}
-	for _, s := range call.Steps {
-		op := &pb.TxnOp{Op: &pb.TxnOp_Delete_{Delete: &pb.TxnOp_Delete{Name: drive.NameOf(s.Key)}}}
-		if s.Do == history.DoPut {
-			op = &pb.TxnOp{Op: &pb.TxnOp_Put_{Put: &pb.TxnOp_Put{Name: drive.NameOf(s.Key), Value: []byte(s.Value), Format: pb.Format_FORMAT_TEXT}}}
-		}
-		out.Then = append(out.Then, op)
-	}
-	return out
-}
-
 // Get reads one key.
 func (s server) Get(ctx context.Context, key string) (string, error) {
-	answer, err := pb.NewConfigServiceClient(s.conn).GetConfig(ctx, &pb.GetConfigRequest{Name: drive.NameOf(key), Read: linearizable})
+	answer, err := pb.NewConfigServiceClient(s.Native).GetConfig(ctx, &pb.GetConfigRequest{Name: drive.NameOf(key), Read: linearizable})
 	if err != nil && !fault.Is(status.FromGRPC(err), fault.NotFound) {
 		return "", err
 	}
@@ -100,7 +94,8 @@ func (s server) Get(ctx context.Context, key string) (string, error) {
 
 // List reads a group of keys at once.
 func (s server) List(ctx context.Context, prefix string) (map[string]string, error) {
-	answer, err := pb.NewConfigServiceClient(s.conn).ListConfigs(ctx, &pb.ListConfigsRequest{Prefix: drive.NameOf(prefix), Read: linearizable})
+	req := &pb.ListConfigsRequest{Prefix: drive.NameOf(prefix), Read: linearizable}
+	answer, err := pb.NewConfigServiceClient(s.Native).ListConfigs(ctx, req)
 	have := map[string]string{}
 	for _, e := range answer.GetConfigs() {
 		have[drive.ConfigKey+e.GetName()] = string(e.GetValue())

@@ -51,7 +51,7 @@ func (f *found) take(key, value string, s *pb.Source) {
 }
 
 func (s server) readEntries(ctx context.Context, f *found, prefix string) error {
-	answer, err := pb.NewConfigServiceClient(s.conn).ListConfigs(ctx, &pb.ListConfigsRequest{Prefix: prefix, Read: local})
+	answer, err := pb.NewConfigServiceClient(s.Native).ListConfigs(ctx, &pb.ListConfigsRequest{Prefix: prefix, Read: local})
 	f.begin(answer.GetHeader())
 	for _, e := range answer.GetConfigs() {
 		f.take(drive.ConfigKey+e.GetName(), string(e.GetValue()), e.GetSource())
@@ -61,7 +61,8 @@ func (s server) readEntries(ctx context.Context, f *found, prefix string) error 
 
 func (s server) readInstances(ctx context.Context, f *found, prefix string) error {
 	service, _, _ := strings.Cut(prefix, "/")
-	answer, err := pb.NewRegistryServiceClient(s.conn).ListInstances(ctx, &pb.ListInstancesRequest{Service: service, Region: f.source, Read: local})
+	req := &pb.ListInstancesRequest{Service: service, Region: f.source, Read: local}
+	answer, err := pb.NewRegistryServiceClient(s.Native).ListInstances(ctx, req)
 	f.begin(answer.GetHeader())
 	for _, i := range answer.GetInstances() {
 		f.take(drive.ServiceKey+i.GetService()+"/"+i.GetId(), i.GetMetadata()[valueOf], i.GetSource())

@@ -15,7 +15,8 @@ import (
 
 // Follow watches all records.
 func (s server) Follow(ctx context.Context, from record.Positions, tell drive.Tell) {
-	stream, err := pb.NewWatchServiceClient(s.conn).Watch(ctx, &pb.WatchRequest{FromRevision: from.Data + 1, Progress: durationpb.New(time.Second)})
+	req := &pb.WatchRequest{FromRevision: from.Data + 1, Progress: durationpb.New(time.Second)}
+	stream, err := pb.NewWatchServiceClient(s.Native).Watch(ctx, req)
 	if err != nil {
 		return
 	}

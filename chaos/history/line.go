@@ -27,6 +27,9 @@ const (
 	MarkFaults = "faults" // the warm phase is over
 	MarkHeal   = "heal"   // every fault has ended
 	MarkQuiet  = "quiet"  // no client writes any more
+	// MarkMinority says that the region of the line reaches no majority of its group, until MarkRejoining.
+	MarkMinority  = "minority"
+	MarkRejoining = "rejoining"
 )
 
 // Line is one line of a history file.

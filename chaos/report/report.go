@@ -18,6 +18,10 @@ import (
 // LeastRate is how many checked operations a second a run needs.
 const LeastRate = 100
 
+// leastInGroup is how many checked operations a run of a group needs in all. Each takes a round trip between regions, so a rate
+// would measure the network.
+const leastInGroup = 300
+
 // Report is one run.
 type Report struct {
 	Tier       string         `json:"tier"`
@@ -68,7 +72,7 @@ func Make(p *schedule.Plan, lines []history.Line, o check.Options) (*Report, err
 	if working > 0 {
 		r.Rate = float64(r.Checked) / working.Seconds()
 	}
-	r.judge()
+	r.judge(o.Group != nil)
 	return r, nil
 }
 
@@ -121,7 +125,7 @@ func faults(p *schedule.Plan, lines []history.Line) []Fault {
 	return all
 }
 
-func (r *Report) judge() {
+func (r *Report) judge(group bool) {
 	for i := range r.Checks {
 		c := &r.Checks[i]
 		r.Violations += c.Violated
@@ -137,7 +141,10 @@ func (r *Report) judge() {
 	if len(r.Faults) == 0 {
 		r.Void = append(r.Void, "there was no fault")
 	}
-	if r.Rate < LeastRate {
+	if group && r.Checked < leastInGroup {
+		r.Void = append(r.Void, fmt.Sprintf("%d checked operations are fewer than %d", r.Checked, leastInGroup))
+	}
+	if !group && r.Rate < LeastRate {
 		r.Void = append(r.Void, fmt.Sprintf("%.0f checked operations a second are fewer than %d", r.Rate, LeastRate))
 	}
 }

@@ -1,4 +1,4 @@
-package full
+package remote
 
 import (
 	"context"
@@ -11,12 +11,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/drive"
-	"supercluster/chaos/fleet"
 	"supercluster/chaos/history"
 	"supercluster/region/record"
 )
-
-var _ drive.KeyServer = server{}
 
 // progressEvery is how often an etcd watch asks for its progress.
 const progressEvery = 250 * time.Millisecond
@@ -24,21 +21,9 @@ const progressEvery = 250 * time.Millisecond
 // allKeys is both ends of the range of all keys.
 var allKeys = []byte{0}
 
-func (s *site) connectEtcd() error {
-	place := fleet.PlaceOf(s.world.wan, s.Name)
-	for _, address := range s.Etcd {
-		conns, err := place.Connect(address, 1)
-		if err != nil {
-			return err
-		}
-		s.etcd = append(s.etcd, conns...)
-	}
-	return nil
-}
-
 // Lease makes a call of a lease holder. Leases and their keys use the etcd API, and locks the native one.
-func (s server) Lease(ctx context.Context, c *history.Lease) (err error) {
-	leases, id := etcdserverpb.NewLeaseClient(s.etcd), int64(c.ID)
+func (s Server) Lease(ctx context.Context, c *history.Lease) (err error) {
+	leases, id := etcdserverpb.NewLeaseClient(s.Etcd), int64(c.ID)
 	switch c.Call {
 	case history.LeaseGrant:
 		_, err = leases.LeaseGrant(ctx, &etcdserverpb.LeaseGrantRequest{ID: id, TTL: c.TTL / int64(time.Second)})
@@ -48,7 +33,7 @@ func (s server) Lease(ctx context.Context, c *history.Lease) (err error) {
 		_, err = leases.LeaseRevoke(ctx, &etcdserverpb.LeaseRevokeRequest{ID: id})
 	case history.LeasePut:
 		var put *etcdserverpb.PutResponse
-		put, err = etcdserverpb.NewKVClient(s.etcd).Put(ctx, &etcdserverpb.PutRequest{Key: []byte(c.Key), Value: []byte(c.Value), Lease: id})
+		put, err = etcdserverpb.NewKVClient(s.Etcd).Put(ctx, &etcdserverpb.PutRequest{Key: []byte(c.Key), Value: []byte(c.Value), Lease: id})
 		c.Revision = uint64(put.GetHeader().GetRevision())
 	default:
 		return s.lock(ctx, c)
@@ -74,8 +59,8 @@ func keepAlive(ctx context.Context, leases etcdserverpb.LeaseClient, id int64) e
 	return err
 }
 
-func (s server) lock(ctx context.Context, c *history.Lease) error {
-	locks, id := pb.NewLockServiceClient(s.conn), int64(c.ID)
+func (s Server) lock(ctx context.Context, c *history.Lease) error {
+	locks, id := pb.NewLockServiceClient(s.Native), int64(c.ID)
 	switch c.Call {
 	case history.LeaseAcquire:
 		got, err := locks.AcquireLock(ctx, &pb.AcquireLockRequest{Name: c.Lock, Lease: id, Limit: uint32(c.Permits), StayQueued: true})
@@ -85,9 +70,10 @@ func (s server) lock(ctx context.Context, c *history.Lease) error {
 		_, err := locks.ReleaseLock(ctx, &pb.ReleaseLockRequest{Name: c.Lock, Lease: id, Token: c.Token})
 		return err
 	default:
-		got, err := pb.NewKVServiceClient(s.conn).TxnKeys(ctx, &pb.TxnKeysRequest{Txn: &pb.KeyTxn{
+		got, err := pb.NewKVServiceClient(s.Native).TxnKeys(ctx, &pb.TxnKeysRequest{Txn: &pb.KeyTxn{
 			Compare: []*pb.KeyCompare{{
-				Range: &pb.KeyRange{Key: []byte(c.Lock)}, Target: pb.Compare_TARGET_LOCK, Operator: pb.Compare_OPERATOR_EQUAL, Number: int64(c.Token),
+				Range: &pb.KeyRange{Key: []byte(c.Lock)}, Target: pb.Compare_TARGET_LOCK, Operator: pb.Compare_OPERATOR_EQUAL,
+				Number: int64(c.Token),
 			}},
 			Then: []*pb.KeyOp{{Op: &pb.KeyOp_Put{Put: &pb.KeyPut{Key: []byte(c.Key), Value: []byte(c.Value)}}}},
 		}})
@@ -104,7 +90,7 @@ func heldIf(held bool, err error) error {
 }
 
 // FollowKeys watches all keys through the etcd API.
-func (s server) FollowKeys(ctx context.Context, from record.Positions, tell drive.Tell) {
+func (s Server) FollowKeys(ctx context.Context, from record.Positions, tell drive.Tell) {
 	// A restored region cancels a watch from a revision that it may have issued twice, and raises its
 	// revision by at least this. The watcher's revision is of the current life, so it skips what it has.
 	const restoreGap = 1_000_000_000
@@ -114,10 +100,10 @@ func (s server) FollowKeys(ctx context.Context, from record.Positions, tell driv
 }
 
 // followKeys returns the compacted revision if the server cancels the watch, and otherwise 0.
-func (s server) followKeys(ctx context.Context, from uint64, tell drive.Tell) (compacted int64) {
+func (s Server) followKeys(ctx context.Context, from uint64, tell drive.Tell) (compacted int64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := etcdserverpb.NewWatchClient(s.etcd).Watch(ctx)
+	stream, err := etcdserverpb.NewWatchClient(s.Etcd).Watch(ctx)
 	if err != nil {
 		return 0
 	}
@@ -125,7 +111,8 @@ func (s server) followKeys(ctx context.Context, from uint64, tell drive.Tell) (c
 		create := &etcdserverpb.WatchCreateRequest{Key: allKeys, RangeEnd: allKeys, StartRevision: int64(from + 1)}
 		request := &etcdserverpb.WatchRequest{RequestUnion: &etcdserverpb.WatchRequest_CreateRequest{CreateRequest: create}}
 		for stream.Send(request) == nil && drive.Pause(ctx, progressEvery) {
-			request = &etcdserverpb.WatchRequest{RequestUnion: &etcdserverpb.WatchRequest_ProgressRequest{ProgressRequest: &etcdserverpb.WatchProgressRequest{}}}
+			progress := &etcdserverpb.WatchRequest_ProgressRequest{ProgressRequest: &etcdserverpb.WatchProgressRequest{}}
+			request = &etcdserverpb.WatchRequest{RequestUnion: progress}
 		}
 	}()
 	for {
@@ -162,13 +149,14 @@ func keyMessages(r *etcdserverpb.WatchResponse, from uint64) (all []history.Watc
 
 func keyChange(kv *mvccpb.KeyValue) history.Change {
 	return history.Change{
-		Key: string(kv.GetKey()), Value: string(kv.GetValue()), Created: uint64(kv.GetCreateRevision()), Version: uint64(kv.GetVersion()), Lease: uint64(kv.GetLease()),
+		Key: string(kv.GetKey()), Value: string(kv.GetValue()), Created: uint64(kv.GetCreateRevision()), Version: uint64(kv.GetVersion()),
+		Lease: uint64(kv.GetLease()),
 	}
 }
 
 // Keys reads all keys through the etcd API.
-func (s server) Keys(ctx context.Context) (*history.Watch, error) {
-	got, err := etcdserverpb.NewKVClient(s.etcd).Range(ctx, &etcdserverpb.RangeRequest{Key: allKeys, RangeEnd: allKeys})
+func (s Server) Keys(ctx context.Context) (*history.Watch, error) {
+	got, err := etcdserverpb.NewKVClient(s.Etcd).Range(ctx, &etcdserverpb.RangeRequest{Key: allKeys, RangeEnd: allKeys})
 	keys := &history.Watch{Revision: uint64(got.GetHeader().GetRevision())}
 	for _, kv := range got.GetKvs() {
 		keys.Changes = append(keys.Changes, keyChange(kv))
