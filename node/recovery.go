@@ -43,6 +43,14 @@ func (r gatedRegion) AwaitKeys(ctx context.Context, tenant, namespace uint32) er
 	return nil
 }
 
+// AwaitHome is called before this region answers as the home of placed records.
+func (r gatedRegion) AwaitHome(ctx context.Context, tenant, namespace uint32, write bool) error {
+	if f := r.later.federation; f != nil {
+		return f.Gate().AwaitHome(ctx, tenant, namespace, write)
+	}
+	return nil
+}
+
 // AwaitCheck is called by the store of secrets.
 func (r gatedRegion) AwaitCheck(ctx context.Context) error {
 	if f := r.later.federation; f != nil {

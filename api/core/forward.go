@@ -72,6 +72,9 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	if err := p.authorize(c.Caller, f.cfg.Views.View()); err != nil {
 		return nil, err
 	}
+	if err := f.awaitRecovery(ctx, &p); err != nil {
+		return nil, err
+	}
 	if p.prefix && f.records.reads.tracker != nil {
 		if several, err := f.prepareList(ctx, c, p); several || err != nil {
 			return nil, err

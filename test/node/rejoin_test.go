@@ -189,6 +189,33 @@ func TestRejoin_MemberOfAGroup(t *testing.T) {
 	}
 }
 
+// A write in the region's own store would be lost, and would hide the group's entry afterwards.
+func TestRejoin_WipedMemberIsNoHome(t *testing.T) {
+	d, all := startGroupRegions(t, 3)
+	wiped := all[0]
+	wiped.do(enableSurvival)
+	wiped.do("config put c kept")
+	wiped.awaitGroup()
+	awaitPeerLists(t, d)
+	if err := errors.Join(d.Kill("dc1"), d.SetCut("dc1", "dc2", true), d.SetCut("dc1", "dc3", true)); err != nil {
+		t.Fatal(err)
+	}
+	wipeDevRegion(t, wiped.Config.DataDir)
+	if err := wiped.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{"config put c lost", "config get c --level home", "config delete c"} {
+		wiped.rejects(line+" --timeout 3s", "whether the group stores")
+	}
+	wiped.do("service register web --id one --address 127.0.0.1 --port 80")
+	if err := d.SetCut("", "", false); err != nil {
+		t.Fatal(err)
+	}
+	wiped.shows("config get c", "kept")
+	wiped.succeeds("config put c shared")
+	all[1].shows("config get c", "shared")
+}
+
 // The old data has the namespace without its hold, and this region as its home.
 func TestRejoin_DataFromBeforeTheGroup(t *testing.T) {
 	d, all := startGroupRegions(t, 3)

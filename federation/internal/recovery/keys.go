@@ -11,8 +11,9 @@ import (
 	"supercluster/region/state"
 )
 
-// The group may store the keys of a namespace without a wiped or restored region knowing it. If that region accepted
-// them too, it would grant a second lock. Unlike the other waits of the gate, this one does not end when no peer responds.
+// The group may store a namespace without a wiped or restored region knowing it. If that region served the namespace too, it
+// would grant a second lock, and acknowledge writes that the group never gets. Unlike the other waits of the gate, this one
+// does not end when no peer responds.
 
 // keysWithin bounds the delay of one request. It exceeds witnessesWithin and firstPeerWithin.
 const keysWithin = 6 * time.Second
@@ -46,12 +47,37 @@ func (g *Gate) AwaitKeys(ctx context.Context, tenant, namespace uint32) error {
 	if !g.cfg.HostGroup {
 		return nil
 	}
-	if _, healing := g.cfg.Peers.HealingSince(); !healing && g.keysOpen.Load() {
+	if g.knowsHomes() {
 		if g.cfg.Peers.StoredByGroup(tenant, namespace) { // its hold may have been lost
 			return errKeys("the group stores the keys of this namespace, and this server does not use its replica yet")
 		}
 		return nil
 	}
+	return g.awaitJudgement(ctx, func() (bool, error) { return g.judgeKeys(tenant, namespace) })
+}
+
+// AwaitHome is AwaitKeys for a write of placed records, or a read at level home, that this region would answer as their home.
+// The home may have changed when it returns.
+func (g *Gate) AwaitHome(ctx context.Context, tenant, namespace uint32, write bool) error {
+	if !g.cfg.HostGroup || g.knowsHomes() {
+		return nil
+	}
+	return g.awaitJudgement(ctx, func() (bool, error) {
+		// The fence and AwaitPeers protect the writes of a namespace that is known to be federated.
+		if g.cfg.Peers.StoredByGroup(tenant, namespace) || write && g.cfg.Peers.Federated(tenant, namespace) {
+			return false, nil
+		}
+		return g.judgeKeys(tenant, namespace)
+	})
+}
+
+func (g *Gate) knowsHomes() bool {
+	_, healing := g.cfg.Peers.HealingSince()
+	return !healing && g.keysOpen.Load()
+}
+
+// awaitJudgement repeats a judgement for as long as its error may pass.
+func (g *Gate) awaitJudgement(ctx context.Context, judge func() (passes bool, _ error)) error {
 	ctx, cancel := beforeDeadline(ctx)
 	defer cancel()
 	ctx, stop := context.WithTimeout(ctx, keysWithin)
@@ -60,7 +86,7 @@ func (g *Gate) AwaitKeys(ctx context.Context, tenant, namespace uint32) error {
 		return errKeys(keysChecking)
 	}
 	for {
-		passes, err := g.judgeKeys(tenant, namespace)
+		passes, err := judge()
 		if err == nil || !passes || !lifecycle.Sleep(ctx, poll) {
 			return err
 		}
@@ -68,9 +94,9 @@ func (g *Gate) AwaitKeys(ctx context.Context, tenant, namespace uint32) error {
 }
 
 const (
-	keysChecking = "this region is asking its peers whether the group stores the keys of this namespace"
-	keysEmpty    = "this region may have lost its data, so it does not know whether the group stores the keys of this namespace"
-	keysHealing  = "this region is healing, and does not know yet whether the group stores the keys of this namespace"
+	keysChecking = "this region is asking its peers whether the group stores this namespace"
+	keysEmpty    = "this region may have lost its data, so it does not know whether the group stores this namespace"
+	keysHealing  = "this region is healing, and does not know yet whether the group stores this namespace"
 )
 
 func errKeys(reason string) error {

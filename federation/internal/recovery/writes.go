@@ -12,14 +12,14 @@ import (
 )
 
 // AwaitPeers delays a client's write to federated records while the region may have missed a takeover of them. If the
-// region learns of one, its store then rejects the write. For keys and leases, it calls AwaitKeys.
+// region learns of one, its store then rejects the write. For keys and leases, it calls AwaitKeys, and for placed records AwaitHome.
 func (g *Gate) AwaitPeers(ctx context.Context, op record.Op) error {
 	if tenant, namespace, found := keysOf(&op); found {
 		if err := g.AwaitKeys(ctx, tenant, namespace); err != nil {
 			return err
 		}
 	}
-	if op.Txn == nil || op.Txn.Shard != record.ShardData || !g.absent() && g.is(outdated.Current) {
+	if op.Txn == nil || op.Txn.Shard != record.ShardData || !g.absent() && g.is(outdated.Current) && (!g.cfg.HostGroup || g.knowsHomes()) {
 		return nil
 	}
 	writes := slices.Concat(op.Txn.Then, op.Txn.Else)
@@ -29,6 +29,11 @@ func (g *Gate) AwaitPeers(ctx context.Context, op record.Op) error {
 	})
 	if len(writes) == 0 {
 		return nil
+	}
+	for _, w := range writes {
+		if err := g.AwaitHome(ctx, w.Key.Tenant, w.Key.Namespace, true); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := beforeDeadline(ctx)
 	defer cancel()
