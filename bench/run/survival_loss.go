@@ -78,7 +78,8 @@ func (s *stretched) pauseOfLoss(ctx context.Context, lost *fleet.Region, loss re
 	var writers []*steadyWriter
 	for _, r := range s.Regions {
 		for i, conn := range r.Conns {
-			if name := fmt.Sprintf("%s/%s/%d/", prefix, r.Name, i); r != lost {
+			if r != lost {
+				name := fmt.Sprintf("%s/%s/%d/", prefix, r.Name, i)
 				writers = append(writers, &steadyWriter{conn: conn, prefix: name}, &steadyWriter{conn: conn, prefix: name, config: true})
 			}
 		}
