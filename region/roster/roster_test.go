@@ -155,3 +155,15 @@ func TestPromote_WaitsWhileOneOfTwoLeaves(t *testing.T) {
 	works(t, r, g, up(2, 3), "add 3")
 	works(t, r, g, up(1, 2, 3), "remove 2", "promote 3")
 }
+
+// The servers of a group leave and join again at the same address, and a roster must fit the frame of a guest.
+func TestObserve_RemembersAnAddressOnce(t *testing.T) {
+	r := &Roster{}
+	for replica, address := range []string{"a:1", "b:1", "a:1"} {
+		r.Members = []Member{{Replica: uint64(replica), Address: address}}
+		r.Observe(Group{Removed: []uint64{uint64(replica)}})
+	}
+	if got := strings.Join(r.Vacated, " "); got != "b:1 a:1" {
+		t.Errorf("the vacated addresses are %s", got)
+	}
+}

@@ -55,6 +55,7 @@ func (r *Roster) Observe(g Group) (changed bool) {
 	var kept []Member
 	for _, m := range r.Members {
 		if slices.Contains(g.Removed, m.Replica) {
+			r.Vacated = slices.DeleteFunc(r.Vacated, func(address string) bool { return address == m.Address })
 			r.Removed, r.Vacated, changed = append(r.Removed, m.Name), append(r.Vacated, m.Address), true
 			continue
 		}
