@@ -119,6 +119,9 @@ func (f *Federation) peerDuty(ctx context.Context) error {
 	if err := f.channels.MakeFirst(ctx); err != nil {
 		return err
 	}
+	if err := f.channels.FollowTenants(ctx); err != nil {
+		return err
+	}
 	if err := f.peers.RestrictAudiences(ctx); err != nil {
 		return err
 	}

@@ -135,8 +135,12 @@ func (v *survey) checkCopies(home, target *surveyed) error {
 			return fault.New(fault.Conflict, "region %s would get less of %s from region %s than it gets now", g.name, v.what, target.name).WithHint(hint)
 		}
 	}
+	var earlier map[string]uint32 // a group sends only to the tenant's members, so the channels of the home before it count too
+	if at := slices.IndexFunc(v.regions, func(g surveyed) bool { return g.id == v.former }); at >= 0 {
+		earlier = v.regions[at].GetExports()
+	}
 	for id, sent := range target.GetExports() {
-		if id != fmt.Sprintf("%x", home.id) && sent > home.GetExports()[id] {
+		if id != fmt.Sprintf("%x", home.id) && sent > max(home.GetExports()[id], earlier[id]) {
 			return fault.New(fault.Conflict, "region %s would export records of %s that region %s withholds from another region", target.name, v.what, home.name).WithHint(hint)
 		}
 	}

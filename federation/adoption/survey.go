@@ -63,6 +63,8 @@ type survey struct {
 	in       Space
 	call     *pb.MoveCall
 	from, to [16]byte
+	// former is the region from which the home has received the placement, if the home is a group.
+	former [16]byte
 	// what describes the placement in messages.
 	what    string
 	moved   *pb.MovedPlacement
@@ -83,6 +85,9 @@ func (a *Adopter) newSurvey(s *space, prefix string, from, to [16]byte, principa
 		Adopter: a, in: s.Space, from: from, to: to, what: s.describe(prefix),
 		call:  &pb.MoveCall{Tenant: ns.Tenant[:], Namespace: ns.Namespace, Prefix: prefix, From: from[:], To: to[:], Principal: principal},
 		moved: &pb.MovedPlacement{Tenant: tenants[s.Space.Tenant], Namespace: ns.Namespace, Prefix: prefix, From: a.cfg.Peers.Name(from), To: a.cfg.Peers.Name(to)},
+	}
+	if steps := s.history(prefix).GetSteps(); len(steps) > 0 && a.cfg.Peers.IsGroup(from) {
+		v.former = regionID(steps[len(steps)-1].GetFrom())
 	}
 	for i, g := range s.regions {
 		if g.ID == from || g.ID == to || s.governing(uint32(i+1), prefix).by != 0 && !a.cfg.Peers.IsGroup(g.ID) {

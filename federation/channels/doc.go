@@ -4,5 +4,5 @@
 // the channels of others. The leader makes the first ones, goes through the records when what is carried or shown has changed (a backfill),
 // trims logs, and writes the records of channels of summaries.
 //
-// All methods may be called concurrently; MakeFirst, Backfill, Trim and Update by the leader alone.
+// All methods may be called concurrently; MakeFirst, FollowTenants, Backfill, Trim and Update by the leader alone.
 package channels

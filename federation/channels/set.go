@@ -64,7 +64,7 @@ func (cs *Set) MakeFirst(ctx context.Context) error {
 		return err
 	}
 	for c := record.ClassControl; c < record.ClassSummaries; c++ { // operators create channels of summaries
-		if have[c] {
+		if have[c] || c.Places() && cs.here.Identity.Group != nil { // see FollowTenants
 			continue
 		}
 		doc := record.Channel{Name: "all", Class: c, Projection: record.ProjectionFull}

@@ -24,7 +24,7 @@ func (s *setup) wouldSend(t *tenant, region string) bool {
 // exposedBy returns a tenant that a region would start to receive although the member that
 // introduces it does not share that tenant with it, or nil. theirs are the member's shared tenants.
 func (s *setup) exposedBy(member string, theirs []*pb.SharedTenant, region string) *tenant {
-	if s.isPeer(region) {
+	if s.isPeer(region) || s.ofGroup {
 		return nil
 	}
 	return find(s.tenants, func(t *tenant) bool {

@@ -26,6 +26,8 @@ type setup struct {
 	barred   map[string]bool
 	tenants  []*tenant
 	channels []record.Channel
+	// ofGroup is set in a group, which sends each tenant only to its members.
+	ofGroup bool
 }
 
 // tenant is a tenant of this region. Its number is 0 if a join has yet to create it.
@@ -86,6 +88,7 @@ func (m *Members) readSetup(r state.Reader) (*setup, error) {
 		return nil, err
 	}
 	s, byNumber := &setup{level: level, channels: channels, fenced: row.Fence != record.FenceNone, removed: map[string]bool{}}, map[uint32]*tenant{}
+	s.ofGroup = m.Here.Identity.Group != nil
 	if err := state.Load(r, []record.Kind{record.KindTenant}, func(rec record.Record) error {
 		t, err := tenantOf(&rec)
 		if err == nil {

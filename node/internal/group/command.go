@@ -190,7 +190,7 @@ func (c *command) enable(ctx context.Context) error {
 		return waiting("the replica of the group is starting: %v", cmp.Or(err, error(errChanged)))
 	}
 	if err := c.share(ctx, r); err != nil {
-		return err
+		return cmp.Or(r.checkRoom(c.ns.Tenant), err)
 	}
 	if !r.store.SurvivesLoss() {
 		return waiting("the servers of %s are joining the group", c.names(members))
@@ -296,7 +296,7 @@ func (c *command) share(ctx context.Context, r *replica) error {
 		_, err = r.federation.Admin().JoinFederation(joining, &pb.JoinFederationRequest{Invitation: invited.GetInvitation()}, writer(c.principal))
 		return cmp.Or(err, waiting("the group is joining tenant %q", c.ns.Tenant))
 	}
-	if !exists || !r.federation.Homes().Federated(tenant, namespace) {
+	if !exists || !r.federation.Homes().Federated(tenant, namespace) || !r.federation.Admin().OffersTenant(c.ns.Tenant) {
 		return waiting("the group has not received the placements of the namespace")
 	}
 	return nil

@@ -113,7 +113,7 @@ func (h *Host) noteFailure(ctx context.Context, err error) {
 func (h *Host) groups() (all []*pb.Region) {
 	peers, _ := h.cfg.Federation.Homes().List()
 	for _, p := range peers {
-		if slices.Contains(p.Doc.GetGroup().GetMembers(), h.self) {
+		if slices.Contains(p.Doc.GetGroup().GetMembers(), h.self) && h.joined(p.Doc.GetId(), "") {
 			all = append(all, p.Doc)
 		}
 	}
@@ -191,8 +191,7 @@ func (h *Host) serving() (*replica, error) {
 	}
 	switch doc := h.chosen(); {
 	case doc == nil:
-		return nil, fault.New(fault.NotHome, "region %q is not a member of the group that stores the namespace", h.name(h.self)).
-			WithHint("send the request to a member region; `supercluster federation status` there shows the group")
+		return nil, h.errNoMember()
 	case !h.cfg.Consent:
 		return nil, fault.New(fault.Unavailable, "server %q does not host a replica of the group", h.cfg.Node).
 			WithHint("set federation.host-group: true on every server of the region")
@@ -213,11 +212,17 @@ func (h *Host) Keys(ns registry.NamespaceKey) (*keyspace.Keys, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.serves(ns) {
+	api, serves := r.api.Load(), r.serves(ns)
+	switch {
+	case !h.joined(r.doc.GetId(), ns.Tenant), !serves && r.inOtherGroup(ns):
+		return nil, h.errNoMember()
+	case api == nil:
+		return nil, errStopping
+	case !serves:
 		return nil, fault.New(fault.Unavailable, "namespace %q is moving to or from the group; nothing was changed", ns.Namespace).
 			WithHint("try again; `supercluster federation status` shows what the change is waiting for").WithRetryAfter(200 * time.Millisecond)
 	}
-	return r.api.Load().Keys(), nil
+	return api.Keys(), nil
 }
 
 // Store returns this server's replica of the group's store, or why it has none.

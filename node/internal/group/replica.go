@@ -36,6 +36,8 @@ const (
 	maxAddresses = 32
 )
 
+var errStopping = fault.New(fault.Unavailable, "the replica of the group is stopping; nothing was changed")
+
 // replica is this server's node of the group.
 type replica struct {
 	host       *Host
@@ -124,7 +126,7 @@ func (r *replica) federate(id *ca.Identity, node string) (*ca.Issuer, error) {
 			if api := r.api.Load(); api != nil {
 				return api.Forwarded(ctx, c)
 			}
-			return nil, fault.New(fault.Unavailable, "the replica of the group is stopping; nothing was changed")
+			return nil, errStopping
 		},
 	}
 	issuer, err := r.host.cfg.Credentials(id, &cfg)
