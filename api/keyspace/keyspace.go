@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -116,13 +117,17 @@ func (s Space) resolve(ctx context.Context) (place, error) {
 	if s.keys.cfg.Region == nil {
 		return place{}, fault.New(fault.Unsupported, "this node does not serve keys and leases")
 	}
-	return core.Find(ctx, s.keys.cfg.Core.Reads, func(v *registry.View) (place, error) {
+	at, err := core.Find(ctx, s.keys.cfg.Core.Reads, func(v *registry.View) (place, error) {
 		tenant, namespace, ok := v.NamespaceIDs(s.name.Tenant, s.name.Namespace)
 		if !ok {
 			return place{}, fault.New(fault.NotFound, "namespace %q does not exist in tenant %q", s.name.Namespace, s.name.Tenant)
 		}
 		return place{tenant, namespace}, nil
 	})
+	if fault.Is(err, fault.NotFound) { // a client would take this for a missing key or lease, although the group may have it
+		err = cmp.Or(s.keys.awaitRecovery(ctx, place{}), err)
+	}
+	return at, err
 }
 
 // Span is the keys from From up to, but not including, To. An empty To has no upper end.

@@ -204,7 +204,10 @@ func TestRejoin_WipedMemberIsNoHome(t *testing.T) {
 	if err := wiped.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range []string{"config put c lost", "config get c --level home", "config delete c"} {
+	for _, line := range []string{
+		"config put c lost", "config get c --level home", "config delete c", "lease revoke 1f",
+		"kv get k -n forgotten", "config get c --level home -n forgotten",
+	} {
 		wiped.rejects(line+" --timeout 3s", "whether the group stores")
 	}
 	wiped.do("service register web --id one --address 127.0.0.1 --port 80")

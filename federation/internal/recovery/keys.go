@@ -18,12 +18,16 @@ import (
 // keysWithin bounds the delay of one request. It exceeds witnessesWithin and firstPeerWithin.
 const keysWithin = 6 * time.Second
 
-// keysOf returns the namespace whose keys an operation uses, or in which it grants a lease.
+// keysOf returns the namespace whose keys or leases an operation uses.
 func keysOf(op *record.Op) (tenant, namespace uint32, found bool) {
-	if op.Grant != nil {
+	switch {
+	case op.Grant != nil:
 		return op.Grant.Lease.Tenant, op.Grant.Lease.Namespace, true
-	}
-	if op.Txn == nil {
+	case op.Revoke != nil:
+		return op.Revoke.Lease.Tenant, op.Revoke.Lease.Namespace, true
+	case op.CompactKeys != nil:
+		return op.CompactKeys.Tenant, op.CompactKeys.Namespace, true
+	case op.Txn == nil:
 		return 0, 0, false
 	}
 	for _, steps := range [...][]record.TxnOp{op.Txn.Then, op.Txn.Else} {
