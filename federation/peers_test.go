@@ -202,3 +202,20 @@ func TestReplaceKeys_PeerIsRestored(t *testing.T) {
 		b.awaitAddresses(a)
 	})
 }
+
+func TestPeer_CannotBecomeAGroup(t *testing.T) {
+	withPeers(t, func(t *testing.T, w *world, a, b, _ *site) {
+		time.Sleep(5 * time.Second) // virtual; the peers store each other's own documents
+		restartAfter(func(s *site) { s.group = &pb.Group{Members: []string{idText(a.id), idText(b.id)}} }, a)
+		w.converge(15 * time.Second)
+		a.rename("renamed")
+		time.Sleep(15 * time.Second) // virtual
+		if !b.calls(a, "renamed") {
+			t.Fatal("the new document has not arrived")
+		}
+		if b.fed().peers.IsGroup(a.id) {
+			t.Error("the peer counts as a group")
+		}
+		b.succeeds(b.fed().Adopter().CheckLeaving(a.id, 0))
+	})
+}

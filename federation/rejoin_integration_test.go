@@ -325,6 +325,7 @@ func TestKeys_HomeIsAGroup(t *testing.T) {
 	withHost(t, func(t *testing.T, w *world, a, _, c *site) {
 		c.group = &pb.Group{}
 		c.restarts()
+		a.knows(c)
 		a.federate(c)
 		time.Sleep(10 * time.Second) // virtual
 		a.startsEmpty()

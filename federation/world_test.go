@@ -418,7 +418,7 @@ func (s *site) do(op record.Op) record.Result {
 func (s *site) document() *pb.Region {
 	d := &pb.Region{
 		Id: hex.EncodeToString(s.id[:]), Name: s.name, FeedKey: s.feed.Public().(ed25519.PublicKey), CaCertificates: [][]byte{s.ca.cert.Raw},
-		TrustDomain: s.name + ".test",
+		TrustDomain: s.name + ".test", Group: s.group,
 	}
 	for _, x := range s.servers {
 		d.Addresses = append(d.Addresses, x.address)

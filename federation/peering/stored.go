@@ -2,6 +2,7 @@ package peering
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"google.golang.org/protobuf/proto"
@@ -43,6 +44,7 @@ func readPeer(r state.Reader, id [16]byte, alias uint32) (p *Peer, err error) {
 		return nil, err
 	}
 	if p.Doc = p.stored; arrived > replaced.ModifyRevision && bytes.Equal(imported.GetFeedKey(), p.stored.GetFeedKey()) {
+		keepGroup(imported, p.stored)
 		p.Doc, p.imported = imported, imported
 	}
 	if p.joined, p.kept, err = readJoinedName(r, id); err != nil {
@@ -51,6 +53,14 @@ func readPeer(r state.Reader, id [16]byte, alias uint32) (p *Peer, err error) {
 	err = p.readAnnounced(r)
 	p.outdated = !proto.Equal(p.Doc, p.stored)
 	return p, err
+}
+
+// keepGroup prevents a peer from becoming a group or changing its members. It could otherwise hide from the list of peers, resist
+// its removal, and have servers host it. A stored document without a time is not the peer's own, and may be incomplete.
+func keepGroup(imported, stored *pb.Region) {
+	if stored.GetUpdated() != nil || stored.GetGroup() != nil {
+		imported.Group, imported.Updated = stored.GetGroup(), cmp.Or(imported.GetUpdated(), stored.GetUpdated())
+	}
 }
 
 // Adopt copies the documents that peers replicate, for example with a new name, into the records
