@@ -22,7 +22,7 @@ func newGroupHost(e env, peers *federation.Federation) (*group.Host, feature) {
 	c := e.config
 	host := group.New(group.Config{
 		Dir: filepath.Join(c.DataDir, region.GroupDir), Consent: c.Federation.HostGroup, Node: c.Node, Address: e.federationAddress(),
-		NeverVotes: roster.Role(c.Role) == roster.Replica, Version: e.version,
+		NeverVotes: roster.Role(c.Role) == roster.Replica, Version: e.version, Etcd: e.etcdURL(),
 		Identity: e.identity, Region: e.region, Views: e.live, Federation: peers, Log: e.log("group"),
 		Credentials: func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error) {
 			return addCredentials(id, c.Node, cfg)

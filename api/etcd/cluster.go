@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"context"
-	"encoding/hex"
 	"log/slog"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -10,7 +9,6 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/registry/access"
 )
@@ -47,20 +45,17 @@ func (s clusterService) MemberList(ctx context.Context, req *etcdserverpb.Member
 		return nil, err
 	}
 	v := s.api.cfg.Views.View()
-	self, _ := v.RegionAt(record.ScopeRegion)
-	// The replicas of the group are named NODE@REGION. Only the addresses of this region's nodes are known.
-	urls, urlsByName := map[uint64]string{}, map[string]string{}
+	if keys, err := space.Store(); err == nil && space.InGroup() {
+		v = keys.Core().Reads.Current()
+	}
+	urls := map[uint64]string{}
 	for _, n := range v.Nodes() {
-		urls[n.GetReplica()], urlsByName[n.GetName()+"@"+hex.EncodeToString(self.ID[:])] = n.GetEtcdAddress(), n.GetEtcdAddress()
+		urls[n.GetReplica()] = n.GetEtcdAddress()
 	}
 	resp := &etcdserverpb.MemberListResponse{Header: cluster.header(0)}
 	for _, n := range cluster.Nodes() {
 		m := &etcdserverpb.Member{ID: n.Replica, Name: n.Name, IsLearner: n.Role != roster.Voter}
-		url := urls[n.Replica]
-		if space.InGroup() {
-			url = urlsByName[n.Name]
-		}
-		if url != "" {
+		if url := urls[n.Replica]; url != "" {
 			m.ClientURLs = []string{url}
 		}
 		if n.Raft != "" && !space.InGroup() && seesRegion(ctx) {

@@ -38,6 +38,8 @@ type Config struct {
 	Consent bool
 	// Node is the name of this server, and Address that of its federation port.
 	Node, Address string
+	// Etcd is the URL of this server's etcd API, or empty if it has none.
+	Etcd string
 	// NeverVotes is set for a server with the role replica.
 	NeverVotes bool
 	Version    string

@@ -60,7 +60,7 @@ func (h *Host) storeConfig(doc *pb.Region, t transport, dir string) region.Confi
 	name := roster.InZone(h.cfg.Node, h.self)
 	return region.Config{
 		Region: doc.GetName(), ID: idOf(doc.GetId()), Node: name, Members: map[string]string{name: h.cfg.Address}, DataDir: dir,
-		Listener: t, Federation: h.cfg.Address, Replica: h.cfg.NeverVotes, ElectionTimeout: electionTimeout,
+		Listener: t, Federation: h.cfg.Address, Etcd: h.cfg.Etcd, Replica: h.cfg.NeverVotes, ElectionTimeout: electionTimeout,
 		Group: &region.GroupConfig{
 			Zones: roster.Zones{All: doc.GetGroup().GetMembers(), Witness: doc.GetGroup().GetWitness()}, Dial: t.dial,
 			ReplaceAfter: replaceAfter, ReturnAfter: returnAfter,
