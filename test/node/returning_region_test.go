@@ -3,6 +3,7 @@
 package node
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -60,7 +61,16 @@ func TestFormerHome_AcknowledgesNoSecret(t *testing.T) {
 	dc2.reads("db", 0, "first")
 	dc1.restart(func() { dc2.prints("region adopt dc1", "took over") })
 	late := &pb.PutSecretRequest{Name: "db", Value: &pb.SecretValue{Fields: map[string]string{"password": "late"}}}
-	if _, err := dc1.secrets.PutSecret(dc1.ctx, late); err == nil || !strings.Contains(err.Error(), "its home has changed") {
-		t.Errorf("got %v, want a rejection", err)
+	// The reason depends on whether the copy of the new home has arrived.
+	notice := fmt.Sprintf("its home has changed to region %x", dc2.Running().Identity.RegionID)
+	const copied = `is a read-only copy from region "dc2"`
+	put := func() string {
+		_, err := dc1.secrets.PutSecret(dc1.ctx, late)
+		if err == nil || !strings.Contains(err.Error(), notice) && !strings.Contains(err.Error(), copied) {
+			t.Fatalf("got %v, want a rejection that names the new home", err)
+		}
+		return err.Error()
 	}
+	dc1.until(copied, put)
+	dc1.reads("db", 0, "first")
 }
