@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -46,6 +47,8 @@ type patroni struct {
 	name, address string
 	config        object
 	process       *procs.Process
+	// place is the network in which it runs.
+	place procs.Place
 }
 
 func testPatroni(s *session) { testPatroniFailover(s, etcdStore(s)) }
@@ -131,7 +134,11 @@ func testPatroniFailsafe(s *session) {
 
 // startPatroni returns a primary and its replica.
 func startPatroni(s *session, store patroniStore, failsafe bool) (a, b *patroni) {
-	a, b = newPatroni(s, store, "a", failsafe), newPatroni(s, store, "b", failsafe)
+	addresses := freeAddresses(s.T, 4)
+	return startMembers(newPatroni(s, store, "a", addresses[:2], failsafe), newPatroni(s, store, "b", addresses[2:], failsafe))
+}
+
+func startMembers(a, b *patroni) (primary, replica *patroni) {
 	a.launch()
 	a.awaitLeader()
 	b.launch()
@@ -149,8 +156,8 @@ func (p *patroni) checkNeverDemoted() {
 	}
 }
 
-func newPatroni(s *session, store patroniStore, name string, failsafe bool) *patroni {
-	addresses := freeAddresses(s.T, 2)
+// newPatroni configures a member with the addresses of PostgreSQL and of Patroni's API.
+func newPatroni(s *session, store patroniStore, name string, addresses []string, failsafe bool) *patroni {
 	p := &patroni{session: s, patroniStore: store, name: name, address: addresses[0]}
 	p.config = object{
 		"scope": "shop", "name": name, "restapi": object{"listen": addresses[1], "connect_address": addresses[1]},
@@ -162,7 +169,8 @@ func newPatroni(s *session, store patroniStore, name string, failsafe bool) *pat
 		"postgresql": object{
 			"listen": p.address, "connect_address": p.address, "data_dir": s.path(name), "bin_dir": testpg.Programs(s), "pgpass": s.path(name + ".pgpass"),
 			"authentication": object{"superuser": object{"username": testpg.Superuser}, "replication": object{"username": "replicator"}},
-			"pg_hba":         []string{"host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust"},
+			"pg_hba":         []string{"host all all samenet trust", "host replication all samenet trust"},
+			"use_pg_rewind":  true,
 			"parameters":     object{"fsync": "off", "shared_buffers": "16MB", "unix_socket_directories": ""},
 			"basebackup":     []any{"no-sync", object{"checkpoint": "fast"}},
 		},
@@ -186,7 +194,7 @@ func (p *patroni) launch() {
 	}
 	program, err := filepath.EvalSymlinks(p.installed("python/bin/patroni"))
 	p.check(err)
-	p.process = p.start("patroni-"+p.name, append(args, program, p.name+".yaml")...)
+	p.process = p.startAt(p.place, "patroni-"+p.name, append(args, program, p.name+".yaml")...)
 	p.Cleanup(p.crash)
 }
 
@@ -229,17 +237,28 @@ func (p *patroni) awaitLeader() (since int64) {
 func (p *patroni) await(sql, want string) {
 	p.Helper()
 	p.eventually(p.name+": "+sql, func(ctx context.Context) error {
-		conn, err := pgconn.Connect(ctx, "postgres://"+testpg.Superuser+"@"+p.address+"/postgres?sslmode=disable")
-		if err != nil {
-			return err
-		}
-		defer func() { _ = conn.Close(ctx) }()
-		rows, err := testpg.Column(ctx, conn, sql)
+		rows, err := p.query(ctx, sql)
 		if err != nil {
 			return err
 		}
 		return same(strings.Join(rows, " "), want)
 	}, p.process)
+}
+
+func (p *patroni) query(ctx context.Context, sql string) ([]string, error) {
+	config, err := pgconn.ParseConfig("postgres://" + testpg.Superuser + "@" + p.address + "/postgres?sslmode=disable")
+	if err != nil {
+		return nil, err
+	}
+	if p.place.Dial != nil {
+		config.DialFunc = func(ctx context.Context, _, address string) (net.Conn, error) { return p.place.Dial(ctx, address) }
+	}
+	conn, err := pgconn.ConnectConfig(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close(ctx) }()
+	return testpg.Column(ctx, conn, sql)
 }
 
 func (p *patroni) replicate(replica *patroni, id int) {

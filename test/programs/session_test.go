@@ -72,8 +72,21 @@ func (s *session) path(name string) string { return filepath.Join(s.group.Dir, n
 // start runs a program until the test ends, and shows the end of its log if the test fails.
 func (s *session) start(name string, args ...string) *procs.Process {
 	s.Helper()
-	p, err := s.group.Start(name, args...)
-	s.check(err)
+	return s.startAt(procs.Place{}, name, args...)
+}
+
+// startAt is start in the network of a place.
+func (s *session) startAt(place procs.Place, name string, args ...string) (p *procs.Process) {
+	s.Helper()
+	start := func() (err error) {
+		p, err = s.group.Start(name, args...)
+		return err
+	}
+	if place.Inside != nil {
+		s.check(place.Inside(start))
+	} else {
+		s.check(start())
+	}
 	s.Cleanup(func() {
 		if s.Failed() {
 			s.Logf("log of %s:\n%s", name, p.Tail())

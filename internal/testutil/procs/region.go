@@ -1,6 +1,7 @@
 package procs
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -39,6 +40,8 @@ type Place struct {
 	Identity string // folder of its identity; none if empty
 	// Etcd makes the nodes serve the etcd API.
 	Etcd bool
+	// Host is the IP address of the HTTP and etcd listeners; loopback if empty. Another address requires TLS.
+	Host string
 	// Vault makes the nodes serve Vault's API.
 	Vault bool
 	// TLS is what clients use if Settings turn TLS on; nil: plaintext.
@@ -195,8 +198,10 @@ func (r *Region) configure(i int, ports []int, members map[string]string) (path 
 	for n, key := range []string{"raft", "grpc", "http", "dns", "probe", "admin"} {
 		listen[key] = loopback(ports[n])
 	}
+	host := cmp.Or(r.place.Host, "127.0.0.1")
+	listen["http"] = net.JoinHostPort(host, fmt.Sprint(ports[2]))
 	if r.place.Etcd {
-		listen["etcd"] = loopback(ports[6])
+		listen["etcd"] = net.JoinHostPort(host, fmt.Sprint(ports[6]))
 		r.Etcd = append(r.Etcd, listen["etcd"])
 	}
 	if r.place.Vault {
