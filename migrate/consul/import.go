@@ -43,6 +43,9 @@ type Options struct {
 	AnonymousToken bool
 	// Assume is AssumeImported, AssumeLocal or empty. It says who wrote the items of which the ledger cannot tell.
 	Assume string
+	// Region is the name of the target's region if the namespace survives its loss. Other regions then have the same keys,
+	// and so the same ledger, but another catalog.
+	Region string
 	// Progress is called after each item, never concurrently. It may be nil.
 	Progress func(kind string, done int)
 }
@@ -97,7 +100,7 @@ func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, e
 	if o.FromSuperCluster {
 		name += "@supercluster"
 	}
-	if m.ledger, err = loadLedger(ctx, to.API, name); err != nil {
+	if m.ledger, err = loadLedger(ctx, to.API, name, o.Region); err != nil {
 		return nil, err
 	}
 	if err := m.loadJournal(ctx, name); err != nil {

@@ -18,7 +18,7 @@ const (
 
 // loadJournal adds to the ledger what an interrupted import has left in the journal.
 func (m *importer) loadJournal(ctx context.Context, datacenter string) (err error) {
-	if m.journal, err = loadLedger(ctx, m.target, datacenter+"/journal"); err != nil {
+	if m.journal, err = loadLedger(ctx, m.target, datacenter+"/journal", m.Region); err != nil {
 		return err
 	}
 	for s, version := range m.journal.versions {

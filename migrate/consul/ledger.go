@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"supercluster/internal/base/fault"
 )
@@ -35,13 +36,15 @@ func (s subject) String() string {
 // It is stored in numbered keys with a line for each item, which is the JSON array [KIND, NAME, PART, VERSION].
 // An entry that a crash has lost returns when an import finds both sides equal; see also announce.
 type ledger struct {
-	prefix   string
+	prefix string
+	// region is Options.Region. The stored kind of an item that stays in its region is then KIND@REGION.
+	region   string
 	versions map[subject]string
 	pages    []*keyEntry
 }
 
-func loadLedger(ctx context.Context, target *API, datacenter string) (*ledger, error) {
-	l := &ledger{prefix: LedgerPrefix + datacenter + "/", versions: map[subject]string{}}
+func loadLedger(ctx context.Context, target *API, datacenter, region string) (*ledger, error) {
+	l := &ledger{prefix: LedgerPrefix + datacenter + "/", region: region, versions: map[subject]string{}}
 	for {
 		key := l.prefix + strconv.Itoa(len(l.pages))
 		result, err := target.txn(ctx, []operation{{KV: &keyOperation{Verb: "get-or-empty", Key: key}}})
@@ -59,10 +62,18 @@ func loadLedger(ctx context.Context, target *API, datacenter string) (*ledger, e
 			if json.Unmarshal(line, &f) != nil {
 				return nil, fault.New(fault.Invalid, "the key %s was not written by an import", key).WithHint("delete the keys that start with %s", l.prefix)
 			}
-			l.versions[subject{f[0], f[1], f[2]}] = f[3]
+			l.versions[subject{strings.TrimSuffix(f[0], "@"+region), f[1], f[2]}] = f[3]
 		}
 		l.pages = append(l.pages, page)
 	}
+}
+
+func (l *ledger) storedKind(kind string) string {
+	regional := []string{KindNode, KindService, kindChecks, kindIncarnation}
+	if l.region != "" && slices.Contains(regional, strings.TrimPrefix(kind, pendingKinds)) {
+		return kind + "@" + l.region
+	}
+	return kind
 }
 
 func ledgerError(verb, what string) error {
@@ -84,7 +95,7 @@ func (l *ledger) subjects(kind string) []subject {
 func (l *ledger) save(ctx context.Context, target *API) error {
 	var pages [][]byte
 	for _, s := range slices.SortedFunc(maps.Keys(l.versions), compareSubjects) {
-		line, err := json.Marshal([4]string{s.Kind, s.Name, s.Part, l.versions[s]})
+		line, err := json.Marshal([4]string{l.storedKind(s.Kind), s.Name, s.Part, l.versions[s]})
 		if err != nil {
 			return err
 		}

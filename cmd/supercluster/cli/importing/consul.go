@@ -195,6 +195,12 @@ func (c *consulFlags) run(ctx context.Context, a *cli.App, client *cli.Client, s
 	if slices.Contains(target.URLs, source.URLs[0]) {
 		return fault.New(fault.Invalid, "%s is SuperCluster, not Consul", source.URLs[0]).WithHint("specify the address of Consul with --consul-addr")
 	}
+	if c.options.Region, err = survivedRegion(ctx, a, client); err != nil {
+		return err
+	}
+	if c.options.Region != "" && slices.Contains(c.options.Parts, consul.PartACL) {
+		return errSurvives("Consul ACLs")
+	}
 	line := a.NewProgress()
 	c.options.Progress = func(kind string, done int) {
 		if done%100 == 0 {

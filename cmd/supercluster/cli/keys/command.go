@@ -21,7 +21,8 @@ func Command(a *cli.App) *cobra.Command {
 
 Keys and values are arbitrary bytes. They belong to a namespace and stay in their region. With --hex, they are hex in
 arguments and tables. In JSON and YAML output, they are base64. Each region is the home of its own keys, even in
-a federated namespace, so --level home reads the local region. See docs/guides/keys.md.`
+a federated namespace, so --level home reads the local region. The exception is a namespace with --survive region, whose
+keys are the same in all its regions. See docs/guides/keys.md.`
 	return cmd
 }
 

@@ -1,0 +1,32 @@
+package importing
+
+import (
+	"cmp"
+	"context"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+)
+
+// survivedRegion returns the name of the server's region if the namespace survives its loss, and otherwise "".
+func survivedRegion(ctx context.Context, a *cli.App, c *cli.Client) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
+	defer cancel()
+	for req := (&pb.ListNamespacesRequest{Tenant: c.Tenant}); ; {
+		res, err := pb.NewTenantServiceClient(c.Conn).ListNamespaces(ctx, req)
+		for _, n := range res.GetNamespaces() {
+			if n.GetName() == cmp.Or(c.Namespace, "default") && n.GetSurvive() == pb.Survive_SURVIVE_REGION {
+				return res.GetHeader().GetRegion(), nil
+			}
+		}
+		if req.PageToken = res.GetNextPageToken(); req.GetPageToken() == "" {
+			return "", err
+		}
+	}
+}
+
+func errSurvives(what string) error {
+	return fault.New(fault.Unsupported, "the namespace survives the loss of its region, and %s are not supported there yet", what).
+		WithHint("select another namespace with --namespace")
+}
