@@ -5803,6 +5803,11 @@ paths:
                   required: true
                   schema:
                     type: string
+                - name: namespace
+                  in: query
+                  description: If this namespace survives its region, `entries` and `bytes` are those of the group.
+                  schema:
+                    type: string
             responses:
                 "200":
                     description: OK
@@ -19640,6 +19645,16 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/QuotaUsage'
                     description: Open xDS streams.
+                group_entries:
+                    allOf:
+                        - $ref: '#/components/schemas/QuotaUsage'
+                    description: |-
+                        The entries of the namespaces that survive their region, which their group counts separately.
+                         Absent unless the server has a replica that stores a namespace of the tenant.
+                group_bytes:
+                    allOf:
+                        - $ref: '#/components/schemas/QuotaUsage'
+                    description: The bytes of those namespaces in the group.
             description: |-
                 TenantQuota holds the limits of a tenant and its usage. Records that were imported from other
                  regions are not counted.

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 
+	"supercluster/api/core"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
@@ -29,6 +30,18 @@ func quotaIn(v *registry.View, tenant string) record.Quota {
 		storage[l] = all[l]
 	}
 	return storage
+}
+
+// GroupQuota returns the limits and the usage of a tenant in the group, if this node serves one of its namespaces from there.
+func (k *Keys) GroupQuota(tenant string) (quota core.QuotaState, stored bool, err error) {
+	for _, s := range k.GroupSpaces() {
+		group := s.keys.cfg.Core
+		if t, known := group.Reads.Current().Tenant(tenant); known && s.name.Tenant == tenant {
+			quota, err = group.Tenants.State(tenant, t.GetId())
+			return quota, true, err
+		}
+	}
+	return quota, false, nil
 }
 
 // shareQuota makes the quota of a tenant in the group reflect that in this region.

@@ -33,6 +33,15 @@ func (s quotaService) GetTenantQuota(ctx context.Context, req *pb.GetTenantQuota
 	if err != nil {
 		return nil, err
 	}
+	if name := req.GetNamespace(); name != "" {
+		space := s.api.cfg.Keys.Keys.Space(c.Caller, req.GetTenant(), name)
+		if _, err := space.Store(); err != nil {
+			return nil, err
+		}
+		if space.InGroup() {
+			quota.Entries, quota.Bytes = quota.GetGroupEntries(), quota.GetGroupBytes()
+		}
+	}
 	return &pb.GetTenantQuotaResponse{Header: header, Quota: quota}, nil
 }
 
@@ -105,7 +114,17 @@ func (s quotaService) describe(ctx context.Context, name string) (*pb.TenantQuot
 		}
 		return nil
 	})
-	for _, u := range own {
+	inGroup, stored, err := s.api.cfg.Keys.Keys.GroupQuota(name)
+	if err != nil {
+		return nil, err
+	}
+	all := own[:]
+	if stored {
+		group := s.api.quotaMessage(name, inGroup)
+		quota.GroupEntries, quota.GroupBytes = group.GetEntries(), group.GetBytes()
+		all = append(all, group.GetEntries(), group.GetBytes())
+	}
+	for _, u := range all {
 		u.Exceeded = u.GetLimit() > 0 && u.GetUsed() > u.GetLimit()
 	}
 	return quota, nil

@@ -103,7 +103,8 @@ func (im *importer) errEmpty(action string) error {
 
 func (im *importer) checkQuota(ctx context.Context, p *pass) error {
 	tenant, r := cmp.Or(im.d.Tenant, "default"), &pb.GetTenantQuotaResponse{}
-	if err := im.d.call(ctx, pb.QuotaService_GetTenantQuota_FullMethodName, &pb.GetTenantQuotaRequest{Tenant: tenant}, r); err != nil {
+	req := &pb.GetTenantQuotaRequest{Tenant: tenant, Namespace: cmp.Or(im.d.Namespace, "default")}
+	if err := im.d.call(ctx, pb.QuotaService_GetTenantQuota_FullMethodName, req, r); err != nil {
 		return err
 	}
 	check := func(what string, usage *pb.QuotaUsage, added int64) error {

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	grpcstatus "google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -113,6 +115,9 @@ func TestSurvival_EtcdIsOneCluster(t *testing.T) {
 	if _, listed := urls[status.Leader]; !listed || urls[status.Header.GetMemberId()] != "http://"+all[1].Config.Listen.Etcd {
 		t.Errorf("the members are %v, with the status %v", members.Members, status)
 	}
+	if urls[written.GetMemberId()] != "http://"+all[0].Config.Listen.Etcd {
+		t.Errorf("the members %v lack the URL of the other region", members.Members)
+	}
 	if _, err := one.UserAdd(ctx, "ada", "secret"); err == nil || !strings.Contains(err.Error(), "etcd users and roles are not supported") {
 		t.Errorf("adding a user returned %v", err)
 	}
@@ -188,6 +193,14 @@ func TestSurvival_LowestQuotaApplies(t *testing.T) {
 	all[1].do("tenant quota default --max-bytes 0")
 	all[1].succeeds("kv put other " + large)
 	all[1].rejects("kv put huge "+strings.Repeat(large, 50), "max-bytes is 100000,")
+	var quota pb.TenantQuota
+	importOK(0, protojson.Unmarshal([]byte(all[1].do("tenant quota default -o json")), &quota))
+	if group := quota.GetGroupBytes(); group.GetLimit() != 100000 || group.GetUsed() < 2000 || quota.GetBytes().GetUsed() >= 2000 {
+		t.Errorf("the quota is %v", &quota)
+	}
+	if table := all[1].do("tenant quota default"); !regexp.MustCompile(`bytes +\d{4} +97.7KiB +group +ok`).MatchString(table) {
+		t.Errorf("the table lacks the group:\n%s", table)
+	}
 }
 
 func TestSurvival_ImportsFromEtcd(t *testing.T) {
@@ -202,4 +215,13 @@ func TestSurvival_ImportsFromEtcd(t *testing.T) {
 	if string(got.GetValue()) != "imported" || got.GetModifyRevision() <= 70000000 {
 		t.Errorf("the other region has %v", got)
 	}
+
+	// A dry run counts what the group stores.
+	all[0].do("tenant quota default --max-bytes 3000")
+	all[0].do("kv put other " + strings.Repeat("v", 2000))
+	source.do("kv put new/k " + strings.Repeat("v", 2000))
+	awaitText(t, "of its quota of 3000", func() string {
+		_, remarks, _ := all[0].try("", "import etcd --dry-run --prefix new/ --etcd-endpoints "+endpoint)
+		return remarks
+	})
 }

@@ -41,7 +41,12 @@ type TenantQuota struct {
 	// Open watches.
 	Watches *QuotaUsage `protobuf:"bytes,6,opt,name=watches,proto3" json:"watches,omitempty"`
 	// Open xDS streams.
-	Proxies       *QuotaUsage `protobuf:"bytes,7,opt,name=proxies,proto3" json:"proxies,omitempty"`
+	Proxies *QuotaUsage `protobuf:"bytes,7,opt,name=proxies,proto3" json:"proxies,omitempty"`
+	// The entries of the namespaces that survive their region, which their group counts separately.
+	// Absent unless the server has a replica that stores a namespace of the tenant.
+	GroupEntries *QuotaUsage `protobuf:"bytes,8,opt,name=group_entries,json=groupEntries,proto3" json:"group_entries,omitempty"`
+	// The bytes of those namespaces in the group.
+	GroupBytes    *QuotaUsage `protobuf:"bytes,9,opt,name=group_bytes,json=groupBytes,proto3" json:"group_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -121,6 +126,20 @@ func (x *TenantQuota) GetWatches() *QuotaUsage {
 func (x *TenantQuota) GetProxies() *QuotaUsage {
 	if x != nil {
 		return x.Proxies
+	}
+	return nil
+}
+
+func (x *TenantQuota) GetGroupEntries() *QuotaUsage {
+	if x != nil {
+		return x.GroupEntries
+	}
+	return nil
+}
+
+func (x *TenantQuota) GetGroupBytes() *QuotaUsage {
+	if x != nil {
+		return x.GroupBytes
 	}
 	return nil
 }
@@ -208,8 +227,10 @@ func (x *QuotaUsage) GetNode() string {
 }
 
 type GetTenantQuotaRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// If this namespace survives its region, `entries` and `bytes` are those of the group.
+	Namespace     string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -247,6 +268,13 @@ func (*GetTenantQuotaRequest) Descriptor() ([]byte, []int) {
 func (x *GetTenantQuotaRequest) GetTenant() string {
 	if x != nil {
 		return x.Tenant
+	}
+	return ""
+}
+
+func (x *GetTenantQuotaRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
 	}
 	return ""
 }
@@ -481,7 +509,7 @@ var File_supercluster_v1_quota_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_quota_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/quota.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1asupercluster/v1/read.proto\"\xf1\x02\n" +
+	"\x1bsupercluster/v1/quota.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1asupercluster/v1/read.proto\"\xf1\x03\n" +
 	"\vTenantQuota\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x125\n" +
 	"\aentries\x18\x02 \x01(\v2\x1b.supercluster.v1.QuotaUsageR\aentries\x121\n" +
@@ -489,16 +517,20 @@ const file_supercluster_v1_quota_proto_rawDesc = "" +
 	"\tinstances\x18\x04 \x01(\v2\x1b.supercluster.v1.QuotaUsageR\tinstances\x127\n" +
 	"\brequests\x18\x05 \x01(\v2\x1b.supercluster.v1.QuotaUsageR\brequests\x125\n" +
 	"\awatches\x18\x06 \x01(\v2\x1b.supercluster.v1.QuotaUsageR\awatches\x125\n" +
-	"\aproxies\x18\a \x01(\v2\x1b.supercluster.v1.QuotaUsageR\aproxies\"\x81\x01\n" +
+	"\aproxies\x18\a \x01(\v2\x1b.supercluster.v1.QuotaUsageR\aproxies\x12@\n" +
+	"\rgroup_entries\x18\b \x01(\v2\x1b.supercluster.v1.QuotaUsageR\fgroupEntries\x12<\n" +
+	"\vgroup_bytes\x18\t \x01(\v2\x1b.supercluster.v1.QuotaUsageR\n" +
+	"groupBytes\"\x81\x01\n" +
 	"\n" +
 	"QuotaUsage\x12\x12\n" +
 	"\x04used\x18\x01 \x01(\x04R\x04used\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x1a\n" +
 	"\bexceeded\x18\x03 \x01(\bR\bexceeded\x12\x19\n" +
 	"\bper_node\x18\x04 \x01(\bR\aperNode\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\":\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\"a\n" +
 	"\x15GetTenantQuotaRequest\x12!\n" +
-	"\x06tenant\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x06tenant\"\x81\x01\n" +
+	"\x06tenant\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x06tenant\x12%\n" +
+	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\"\x81\x01\n" +
 	"\x16GetTenantQuotaResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x122\n" +
 	"\x05quota\x18\x02 \x01(\v2\x1c.supercluster.v1.TenantQuotaR\x05quota\"\x8b\x04\n" +
@@ -562,20 +594,22 @@ var file_supercluster_v1_quota_proto_depIdxs = []int32{
 	1,  // 3: supercluster.v1.TenantQuota.requests:type_name -> supercluster.v1.QuotaUsage
 	1,  // 4: supercluster.v1.TenantQuota.watches:type_name -> supercluster.v1.QuotaUsage
 	1,  // 5: supercluster.v1.TenantQuota.proxies:type_name -> supercluster.v1.QuotaUsage
-	6,  // 6: supercluster.v1.GetTenantQuotaResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 7: supercluster.v1.GetTenantQuotaResponse.quota:type_name -> supercluster.v1.TenantQuota
-	7,  // 8: supercluster.v1.SetTenantQuotaRequest.options:type_name -> supercluster.v1.WriteOptions
-	8,  // 9: supercluster.v1.SetTenantQuotaResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 10: supercluster.v1.SetTenantQuotaResponse.quota:type_name -> supercluster.v1.TenantQuota
-	2,  // 11: supercluster.v1.QuotaService.GetTenantQuota:input_type -> supercluster.v1.GetTenantQuotaRequest
-	4,  // 12: supercluster.v1.QuotaService.SetTenantQuota:input_type -> supercluster.v1.SetTenantQuotaRequest
-	3,  // 13: supercluster.v1.QuotaService.GetTenantQuota:output_type -> supercluster.v1.GetTenantQuotaResponse
-	5,  // 14: supercluster.v1.QuotaService.SetTenantQuota:output_type -> supercluster.v1.SetTenantQuotaResponse
-	13, // [13:15] is the sub-list for method output_type
-	11, // [11:13] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	1,  // 6: supercluster.v1.TenantQuota.group_entries:type_name -> supercluster.v1.QuotaUsage
+	1,  // 7: supercluster.v1.TenantQuota.group_bytes:type_name -> supercluster.v1.QuotaUsage
+	6,  // 8: supercluster.v1.GetTenantQuotaResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 9: supercluster.v1.GetTenantQuotaResponse.quota:type_name -> supercluster.v1.TenantQuota
+	7,  // 10: supercluster.v1.SetTenantQuotaRequest.options:type_name -> supercluster.v1.WriteOptions
+	8,  // 11: supercluster.v1.SetTenantQuotaResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 12: supercluster.v1.SetTenantQuotaResponse.quota:type_name -> supercluster.v1.TenantQuota
+	2,  // 13: supercluster.v1.QuotaService.GetTenantQuota:input_type -> supercluster.v1.GetTenantQuotaRequest
+	4,  // 14: supercluster.v1.QuotaService.SetTenantQuota:input_type -> supercluster.v1.SetTenantQuotaRequest
+	3,  // 15: supercluster.v1.QuotaService.GetTenantQuota:output_type -> supercluster.v1.GetTenantQuotaResponse
+	5,  // 16: supercluster.v1.QuotaService.SetTenantQuota:output_type -> supercluster.v1.SetTenantQuotaResponse
+	15, // [15:17] is the sub-list for method output_type
+	13, // [13:15] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_quota_proto_init() }

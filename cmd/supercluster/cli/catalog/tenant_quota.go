@@ -117,8 +117,8 @@ func setQuota(ctx context.Context, a *cli.App, c *cli.Client, req *pb.SetTenantQ
 func quotaTable(t *cli.Table, q *pb.TenantQuota) {
 	t.Header = []string{"RESOURCE", "USED", "LIMIT", "SCOPE", "STATUS"}
 	exceeded := false
-	for i, u := range registry.QuotaUsages(q) {
-		l, limit, scope, status := record.Limit(i), unlimited, "region", "ok"
+	add := func(l record.Limit, u *pb.QuotaUsage, scope string) {
+		limit, status := unlimited, "ok"
 		if u.GetLimit() > 0 {
 			limit = formatAmount(l, u.GetLimit())
 		}
@@ -132,6 +132,13 @@ func quotaTable(t *cli.Table, q *pb.TenantQuota) {
 			status = "at limit"
 		}
 		t.Add(l.String(), formatAmount(l, u.GetUsed()), limit, scope, status)
+	}
+	for l, u := range registry.QuotaUsages(q) {
+		add(record.Limit(l), u, "region")
+	}
+	if q.GetGroupEntries() != nil {
+		add(record.LimitEntries, q.GetGroupEntries(), "group")
+		add(record.LimitBytes, q.GetGroupBytes(), "group")
 	}
 	if exceeded {
 		t.Note("Usage that is over its limit is kept, but cannot grow.")

@@ -17,7 +17,8 @@ func checkQuota(ctx context.Context, a *cli.App, c *cli.Client, g growth) error 
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	tenant := cmp.Or(c.Tenant, "default")
-	res, err := pb.NewQuotaServiceClient(c.Conn).GetTenantQuota(ctx, &pb.GetTenantQuotaRequest{Tenant: tenant})
+	req := &pb.GetTenantQuotaRequest{Tenant: tenant, Namespace: cmp.Or(c.Namespace, "default")}
+	res, err := pb.NewQuotaServiceClient(c.Conn).GetTenantQuota(ctx, req)
 	if fault.Is(err, fault.Denied) {
 		a.Remark("warning: the quota was not checked: %v", err)
 		return nil
