@@ -49,6 +49,8 @@ func (r *Region) checkDisk(ctx context.Context, p *parts) error {
 	}
 	raised := r.raised(p)
 	switch {
+	case disk.Low && !raised && r.cfg.Group != nil && r.Dispensable() && r.cfg.Group.StepsOut(disk.Reserve+disk.Reserve/4):
+		return fault.New(fault.Exhausted, "the disk of %s is low: %d bytes are free", r.cfg.DataDir, disk.Free).WithHint("free up disk space")
 	case disk.Low && !raised && p.self().Role == roster.Voter: // the region does not depend on the others
 		r.log.Error("disk space is low: the region rejects writes that add data; deletes still work",
 			"free", disk.Free, "reserve", disk.Reserve)

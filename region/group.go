@@ -28,6 +28,9 @@ type GroupConfig struct {
 	// ReplaceAfter is how long a voter may be silent before a standby takes its place. ReturnAfter is how long the preferred
 	// zone must be healthy before it leads again.
 	ReplaceAfter, ReturnAfter time.Duration
+	// StepsOut is asked when the disk is low and the group does not need this node. If it returns true, the node stops instead
+	// of raising the alarm, which would reject writes in all regions. enough is the free space that ends the shortage.
+	StepsOut func(enough uint64) bool
 }
 
 func (c *GroupConfig) dial() func(context.Context, string, string) (net.Conn, error) {
@@ -118,6 +121,21 @@ func (m *Members) maySpread(list *roster.Roster, began time.Time) bool {
 func (r *Region) SurvivesLoss() bool {
 	p := r.parts.Load()
 	return p != nil && p.folder.Roster().SurvivesLoss(func(m roster.Member) bool { return r.hears(m.Name) })
+}
+
+// Dispensable reports whether the other voters that this node hears are a majority.
+func (r *Region) Dispensable() bool {
+	voters, others := 0, 0
+	for _, n := range r.Nodes() {
+		if n.Role != roster.Voter && n.Role != roster.Leaving {
+			continue
+		}
+		voters++
+		if n.Role == roster.Voter && n.Alive && !n.Self {
+			others++
+		}
+	}
+	return others > voters/2
 }
 
 // zonesHeard counts the zones of a group in which this node hears a member.

@@ -60,6 +60,7 @@ type Host struct {
 	replica atomic.Pointer[replica]
 	// founding serializes the creation of groups.
 	founding sync.Mutex
+	space    shortage
 
 	mu sync.Mutex
 	// founded is a group that this server has created, and that is not a peer yet.
@@ -94,6 +95,7 @@ func (h *Host) Run(ctx context.Context) error {
 		h.removeFolders()
 		if doc := h.chosen(); doc != nil && h.cfg.Consent {
 			h.noteFailure(ctx, h.host(ctx, doc))
+			h.awaitSpace(ctx, doc)
 		} else if !h.cfg.Consent && !lifecycle.Await(ctx, changed) {
 			break
 		}

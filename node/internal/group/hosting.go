@@ -159,7 +159,7 @@ func (h *Host) fetchIdentity(ctx context.Context, doc *pb.Region, t transport, d
 // renew has the group admit a successor of a running replica. The replica keeps its vote while the others are no majority,
 // because they could not remove it, and the group would stop.
 func (h *Host) renew(ctx context.Context, doc *pb.Region, t transport, created int64) bool {
-	if r := h.replica.Load(); r == nil || !r.dispensable() {
+	if r := h.replica.Load(); r == nil || !r.store.Dispensable() {
 		return false
 	}
 	dir := t.history.folder.replicaDir(max(successor(created), h.fence().FencedAt))
@@ -168,21 +168,6 @@ func (h *Host) renew(ctx context.Context, doc *pb.Region, t transport, created i
 		return false
 	}
 	return true
-}
-
-// dispensable reports whether the other voters that this replica hears are a majority.
-func (r *replica) dispensable() bool {
-	voters, others := 0, 0
-	for _, n := range r.store.Nodes() {
-		if n.Role != roster.Voter && n.Role != roster.Leaving {
-			continue
-		}
-		voters++
-		if n.Role == roster.Voter && n.Alive && !n.Self {
-			others++
-		}
-	}
-	return others > voters/2
 }
 
 // fence returns the state of this region's fence. It is zero if that cannot be read.

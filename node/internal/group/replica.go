@@ -63,7 +63,7 @@ func (h *Host) storeConfig(doc *pb.Region, t transport, dir string) region.Confi
 		Listener: t, Federation: h.cfg.Address, Etcd: h.cfg.Etcd, Replica: h.cfg.NeverVotes, ElectionTimeout: electionTimeout,
 		Group: &region.GroupConfig{
 			Zones: roster.Zones{All: doc.GetGroup().GetMembers(), Witness: doc.GetGroup().GetWitness()}, Dial: t.dial,
-			ReplaceAfter: replaceAfter, ReturnAfter: returnAfter,
+			ReplaceAfter: replaceAfter, ReturnAfter: returnAfter, StepsOut: h.space.stepsOut,
 		},
 		Log: h.cfg.Log,
 	}
