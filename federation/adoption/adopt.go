@@ -202,6 +202,8 @@ func (a *Adopter) begin(r state.Reader, s *space, home uint32, o *Order, waited 
 		return record.Op{}, fault.New(fault.NotFound, "there is no region %x", o.Home)
 	case home == from:
 		return record.Op{}, fault.New(fault.Invalid, "region %s is already the home, so there is nothing to adopt", a.name(s, home))
+	case a.cfg.Peers.IsGroup(s.id(from)): // it has become the home since the API checked
+		return record.Op{}, fault.New(fault.Invalid, "the home is the group %s, which cannot be taken over", a.name(s, from))
 	case home != state.AliasSelf && (announced == nil || !announced.arrived):
 		return record.Op{}, fault.New(fault.Conflict, "region %s has not adopted these names, or its records have not arrived here", a.name(s, home)).
 			WithHint("run the same command in that region first; its tenant must be linked here, and `supercluster federation lag` must show its config and services")

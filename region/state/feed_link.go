@@ -17,6 +17,9 @@ func (m *machine) link(op *record.Op, r *record.Result) error {
 		refuse(r, record.StatusNotFound, "there is no peer region %x", b.RegionID)
 		return nil
 	}
+	if ok, err := m.admitLink(alias, b, r); !ok {
+		return err
+	}
 	key := record.AppendLinkKey(nil, alias, b.Remote)
 	if b.Tenant == 0 {
 		if err := (formerPeers{m}).keepLink(alias, b); err != nil {

@@ -41,6 +41,9 @@ func (m *machine) place(op *record.Op, r *record.Result) error {
 		return err
 	}
 	switch {
+	case t.n.Hold != 0 && bypassesHold(b, ns, home):
+		refuse(r, record.StatusSurvives, "namespace %q survives the loss of its region or is about to, so its placements cannot change", b.Name)
+		return nil
 	case b.State != 0:
 		return moves{m}.place(op, ns, home, r)
 	case ns == nil || b.Writer.Recovers():

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"supercluster/region/record"
 )
@@ -169,4 +170,30 @@ func (m *machine) barred(put *record.TxnOp) (what string, err error) {
 		return "", err
 	}
 	return cmp.Or(o.what, barredName(put.Key.Kind)), nil
+}
+
+// byFederation reports whether a change only follows what other regions have decided.
+func byFederation(w *record.Writer) bool { return w.Actor == "federation" }
+
+// bypassesHold reports whether an operator's placement would give names of a held namespace another home. The API rejects that too,
+// but a hold can arrive after its check. The steps of moves and takeovers are conditional instead.
+func bypassesHold(b *record.Place, ns *record.FederatedNamespace, home uint32) bool {
+	return ns != nil && b.State == 0 && !byFederation(&b.Writer) && (b.Removed || ns.Home(b.Prefix).Home != home)
+}
+
+// admitLink rejects an operator's change of the link to the home of a held namespace, and returns false.
+func (m *machine) admitLink(alias uint32, b *record.Link, r *record.Result) (bool, error) {
+	links, err := Links(m.kv, alias)
+	at := slices.IndexFunc(links, func(l TenantLink) bool { return l.Remote == b.Remote && l.Tenant != b.Tenant })
+	if err != nil || at < 0 || byFederation(&b.Writer) {
+		return err == nil, err
+	}
+	err = EachHold(m.kv, func(tenant, namespace uint32, _ uint64) error {
+		ns, _, err := ReadFederated(m.kv, tenant, namespace)
+		if ns != nil && tenant == links[at].Tenant && ns.Home("").Home == alias {
+			refuse(r, record.StatusSurvives, "namespace %q survives the loss of its region or is about to, so its home must stay linked", ns.Namespace)
+		}
+		return err
+	})
+	return err == nil && r.Status == record.StatusOK, err
 }

@@ -146,3 +146,31 @@ func TestHold_BarredRecords(t *testing.T) {
 		})
 	}
 }
+
+// A command that has passed the API's checks before the hold arrives must still fail.
+func TestHold_PlacementsAndLinks(t *testing.T) {
+	w := holdWorld(t)
+	for _, line := range []string{
+		"peer 2 two", "peer 3 three", "link 2 9 1", "link 3 9 1", "place 1 1 9 default - 2", "place 1 1 9 default a 2", "place 1 2 9 prod - 3",
+	} {
+		w.ok(t, line)
+	}
+	w.take(t, holdOp(1, 1, false))
+	changes := []string{"place 1 1 9 default b 1", "place 1 1 9 default a 3", "place 1 1 9 default - 3", "unlink 2 9"}
+	for _, line := range changes {
+		w.refused(t, mustParse(t, line), record.StatusSurvives, "survives the loss")
+	}
+	deletion := mustParse(t, "place 1 1 9 default a 2")
+	deletion.Place.Removed = true
+	w.refused(t, deletion, record.StatusSurvives, "cannot change")
+	w.refused(t, adopting(1, 2), record.StatusSurvives, "cannot change")
+	for _, line := range []string{"place 1 1 9 default - 2", "link 2 9 1", "place 1 2 9 prod b 1", "unlink 3 9"} {
+		w.ok(t, line)
+	}
+	copied := mustParse(t, "place 1 1 9 default c 3")
+	copied.Place.Writer.Actor = "federation"
+	w.take(t, copied, holdOp(1, 1, true))
+	for _, line := range changes {
+		w.ok(t, line)
+	}
+}
