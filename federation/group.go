@@ -69,6 +69,12 @@ func (f *Federation) OpenTunnels(group *pb.Group) *link.Tunnels {
 	})
 }
 
+// FollowHosts removes, unlinks and readmits the peers of a group as most of its members have. document returns that of a
+// region which returns, or nil.
+func (f *Federation) FollowHosts(ctx context.Context, document func([16]byte) *pb.Region) error {
+	return f.members.FollowHosts(ctx, document)
+}
+
 // AskAboutSurvival calls Config.Survival of a member of a shared tenant. Only the leader can.
 func (f *Federation) AskAboutSurvival(ctx context.Context, peer [16]byte, tenant uint32, question []byte) ([]byte, error) {
 	var uid [16]byte

@@ -38,7 +38,8 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	sender, sharedAccess := newSharedAccess(e, peers)
 	replicas, secretReplication := newSecretReplication(e, keys, peers)
 	controller, drains := newDrains(e, proxies, peers, later, auditLog)
-	host, hosting := newGroupHost(e, peers)
+	runner, stagedRollouts := newRollouts(e, proxies, later)
+	host, hosting := newGroupHost(e, peers, runner)
 	*later = late{ring: keys.ring, xds: proxies, drains: controller, federation: peers, sharing: sender, replicas: replicas, group: host}
 
 	features := []feature{
@@ -66,7 +67,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		dnsServer,
 		xdsServer,
 		healthChecks, // after the slow features, because TTLs run from here and heartbeats need the API
-		newRollouts(e, proxies),
+		stagedRollouts,
 		drains,
 		newACME(e, keys.envelope, checker),
 		newTokens(e, api), // before the API, so that `rbac init` works as soon as the node is ready

@@ -12,10 +12,11 @@ import (
 	"supercluster/region/noderpc"
 	"supercluster/region/roster"
 	"supercluster/secrets/ca"
+	"supercluster/xds/rollouts"
 )
 
 // newGroupHost creates the host of this server's replica of the group. It is nil without federation.
-func newGroupHost(e env, peers *federation.Federation) (*group.Host, feature) {
+func newGroupHost(e env, peers *federation.Federation, runner *rollouts.Runner) (*group.Host, feature) {
 	if peers == nil {
 		return nil, feature{}
 	}
@@ -23,7 +24,7 @@ func newGroupHost(e env, peers *federation.Federation) (*group.Host, feature) {
 	host := group.New(group.Config{
 		Dir: filepath.Join(c.DataDir, region.GroupDir), Consent: c.Federation.HostGroup, Node: c.Node, Address: e.federationAddress(),
 		NeverVotes: roster.Role(c.Role) == roster.Replica, Version: e.version, Etcd: e.etcdURL(),
-		Identity: e.identity, Region: e.region, Views: e.live, Federation: peers, Log: e.log("group"),
+		Identity: e.identity, Region: e.region, Views: e.live, Federation: peers, Rollouts: runner, Log: e.log("group"),
 		Credentials: func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error) {
 			return addCredentials(id, c.Node, cfg)
 		},

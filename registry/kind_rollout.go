@@ -72,11 +72,6 @@ func stage(v *View, t *record.Txn, atOnce bool) error {
 		t.Then = append(t.Then, remove(rolloutKey(key)))
 		return nil
 	}
-	if v.ofGroup() {
-		return fault.Field(key.Kind.Name()+".rollout", "is not supported in namespace %q, which survives the loss of its region: "+
-			"the proxies of a region cannot try a version that only the group has", in.Namespace).
-			WithHint("remove `rollout`, or apply the policy with `supercluster apply --at-once`")
-	}
 	if exists && stable.Target != in.targetOf(p.GetTarget()) {
 		return fault.Field(key.Kind.Name()+".target", "is currently %s, and a rollout cannot change it", stable.Target).
 			WithHint("create a policy with a different name for the new target, or apply this policy with `supercluster apply --at-once`")
@@ -149,6 +144,9 @@ func ControlRolloutOp(v *View, of Ref, action pb.RolloutAction, w Write) (record
 	r, ok := v.Rollout(of)
 	if !ok {
 		return record.Op{}, fault.New(fault.NotFound, "%s has no rollout", of).WithHint("list them: supercluster rollout status")
+	}
+	if r.IsCopy() {
+		return record.Op{}, fault.New(fault.NotHome, "the rollout of %s is stored in the group", of).WithHint("allow forwarding")
 	}
 	stop, promote := action == pb.RolloutAction_ROLLOUT_ACTION_STOP, action == pb.RolloutAction_ROLLOUT_ACTION_PROMOTE
 	by := " by " + w.Writer.Actor

@@ -35,12 +35,6 @@ func (v *View) Group(id [16]byte) (*RegionView, bool) {
 	return nil, false
 }
 
-// ofGroup reports whether this is the view of a group's own store.
-func (v *View) ofGroup() bool {
-	self, _ := v.regions.alias(record.ScopeRegion)
-	return self.Region.GetGroup() != nil
-}
-
 // setHold applies the setting of a hold, and returns false for other settings. Epoch 0 removes the hold.
 func (s *step) setHold(name string, epoch uint64) bool {
 	tenant, namespace, ok := record.HeldNamespace(name)

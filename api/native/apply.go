@@ -183,7 +183,7 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 			op, stored, err := c.put(ctx, draft, i)
 			if c.results[i] != nil {
 				if x := c.items[i]; c.results[i].GetError() == nil && stored != nil && c.api.warnsForGroup(x.Ref) {
-					accepted = append(accepted, acceptedItem{registry.Item{Ref: x.Ref, Message: stored}, false, c.results[i]})
+					accepted = append(accepted, acceptedItem{registry.Item{Ref: x.Ref, Message: stored}, registry.RollsOut(op), c.results[i]})
 				}
 				continue
 			}

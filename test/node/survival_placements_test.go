@@ -173,7 +173,7 @@ func TestSurvival_PlacedKinds(t *testing.T) {
 	first := importOK(pb.NewResourceServiceClient(dc2.nativeConn()).GetResource(t.Context(), &pb.GetResourceRequest{
 		Kind: "resilience", Name: "web", Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME},
 	})).GetResource().GetResilience().GetMeta().GetModifyRevision()
-	dc2.checkInput(changed, "apply -f -", false, "survives the loss of its region")
+	dc2.checkInput(changed, "apply -f -", true, "is rolling out")
 	dc2.checkInput(changed, "apply -f - --at-once", true, "written")
 	dc2.checkInput("", "history resilience web --level home", true, "@dc2")
 	dc2.checkInput("", fmt.Sprint("rollback resilience web ", first), true, "")

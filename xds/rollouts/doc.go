@@ -9,6 +9,7 @@
 //	I1 a rollout causes one write for each step and one for its end, however many proxies report
 //	I2 a write holds only if the rollout is unchanged since it was judged, so users and a former leader never overwrite each other
 //	I3 while no rollout runs, no node is asked
+//	I4 a copy of a group's rollout is judged only while it equals the original, and the decision is written to the group
 //
 // A Runner is safe for concurrent use.
 package rollouts

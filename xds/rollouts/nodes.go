@@ -23,12 +23,12 @@ const (
 )
 
 // ask asks a node about a rollout.
-func (u *Runner) ask(ctx context.Context, node string, method uint8, k registry.RolloutKey, answer proto.Message) error {
+func ask(ctx context.Context, nodes Region, node string, method uint8, k registry.RolloutKey, answer proto.Message) error {
 	question, err := proto.Marshal(&pb.RolloutQuestion{Tenant: k.Tenant, Namespace: k.Namespace, Kind: k.Kind.Name(), Name: k.Name, Id: k.ID})
 	if err != nil {
 		return err
 	}
-	encoded, err := u.cfg.Region.Call(ctx, node, method, question)
+	encoded, err := nodes.Call(ctx, node, method, question)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (u *Runner) observe(ctx context.Context, r *registry.RolloutView) canary.Ob
 	samples, errs := make([]pb.RolloutSample, len(nodes)), make([]error, len(nodes))
 	var asking sync.WaitGroup
 	for n, node := range nodes {
-		asking.Go(func() { errs[n] = u.ask(ctx, node, MethodSample, r.Key(), &samples[n]) })
+		asking.Go(func() { errs[n] = ask(ctx, u.cfg.Region, node, MethodSample, r.Key(), &samples[n]) })
 	}
 	asking.Wait()
 	for n, node := range nodes {

@@ -26,7 +26,7 @@ type Region interface {
 	Alive() []string
 }
 
-// Config configures a Runner. Only Log and Meter may be nil.
+// Config configures a Runner. Only Group, Log and Meter may be nil.
 type Config struct {
 	Region Region
 	Node   string
@@ -34,8 +34,10 @@ type Config struct {
 	View   func() *registry.View
 	// Sample returns what this node knows of the proxies of a rollout.
 	Sample func(registry.RolloutKey) (*pb.RolloutSample, error)
-	Log    *slog.Logger
-	Meter  metric.Meter
+	// Group returns the store and the view of the group whose rollouts this region has copied.
+	Group func() (Store, *registry.View, error)
+	Log   *slog.Logger
+	Meter metric.Meter
 }
 
 const (
@@ -70,6 +72,8 @@ func stepOf(r *registry.RolloutView) stepKey { return stepKey{r.Key(), r.Record.
 type watched struct {
 	window canary.Window
 	canary.Decision
+	// source is what the decision is written to.
+	source *source
 }
 
 // New creates a Runner without starting it.
@@ -129,7 +133,7 @@ func (u *Runner) round(ctx context.Context) map[stepKey]*watched {
 			case queued(r):
 				w.Waiting = fmt.Sprintf("the tenant has %d running rollouts; this rollout starts when one of them finishes", maxActive)
 			case w.Next != nil:
-				if u.store(ctx, v, r, w); r.Record.GetStep() == 0 {
+				if u.store(ctx, w); r.Record.GetStep() == 0 {
 					active[r.Policy().Tenant]++
 				}
 			}
@@ -146,20 +150,26 @@ func (u *Runner) watched(r *registry.RolloutView) *watched {
 }
 
 func (u *Runner) judge(ctx context.Context, v *registry.View, r *registry.RolloutView, w *watched) {
-	if v.WrittenAt(r.Policy()) != r.Record.GetBase() { // a write in this region would have removed the rollout
-		w.Next = r.Ended(pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK, "another region changed the policy during the rollout")
-		return
+	s, err := u.sourceOf(v, r)
+	switch w.source = s; {
+	case err != nil:
+		w.Waiting = err.Error()
+	case s == nil:
+	case s.view.WrittenAt(r.Policy()) != s.rollout.Record.GetBase(): // a write in its store would have removed the rollout
+		w.Next = s.rollout.Ended(pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK, "another region changed the policy during the rollout")
+	default:
+		w.window, w.Decision = canary.Decide(s.rollout, w.window, u.observe(ctx, r))
 	}
-	w.window, w.Decision = canary.Decide(r, w.window, u.observe(ctx, r))
 }
 
 // store writes a decision. After a failure the next round decides again.
-func (u *Runner) store(ctx context.Context, v *registry.View, r *registry.RolloutView, w *watched) {
-	next := w.Next
-	err := u.write(ctx, v, r, next)
+func (u *Runner) store(ctx context.Context, w *watched) {
+	s, next := w.source, w.Next
+	r := s.rollout
+	err := s.write(ctx, next)
 	if fault.Is(err, fault.NotHome) {
 		next = r.Ended(pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK, "another region is the home of the policy: apply the policy there")
-		err = u.write(ctx, v, r, next)
+		err = s.write(ctx, next)
 	}
 	of := r.Policy()
 	log := u.cfg.Log.With("tenant", of.Tenant, "namespace", of.Namespace, "kind", of.Kind.Name(), "name", of.Name, "step", next.GetStep())
@@ -176,7 +186,8 @@ func (u *Runner) store(ctx context.Context, v *registry.View, r *registry.Rollou
 }
 
 // write writes in the name of the candidate's author, whom the history of the policy then shows.
-func (u *Runner) write(ctx context.Context, v *registry.View, r *registry.RolloutView, next *pb.RolloutRecord) error {
+func (s *source) write(ctx context.Context, next *pb.RolloutRecord) error {
+	v, r := s.view, s.rollout
 	by := r.Writer()
 	by.Time = time.Now().UnixNano()
 	op, err := registry.UpdateRolloutOp(v, r, next, registry.Write{Writer: by})
@@ -185,11 +196,11 @@ func (u *Runner) write(ctx context.Context, v *registry.View, r *registry.Rollou
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	res, err := u.cfg.Region.Propose(ctx, op)
+	res, err := s.store.Propose(ctx, op)
 	if full := res.Status == record.StatusNoSpace || res.Status == record.StatusQuota; full && next.GetState() == pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK {
 		// The store still takes deletes. The canaries must lose the candidate, even if only the log keeps the reason.
 		if op, err = registry.ControlRolloutOp(v, r.Policy(), pb.RolloutAction_ROLLOUT_ACTION_DISCARD, registry.Write{Writer: by}); err == nil {
-			res, err = u.cfg.Region.Propose(ctx, op)
+			res, err = s.store.Propose(ctx, op)
 		}
 	}
 	if err != nil {

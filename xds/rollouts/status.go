@@ -19,7 +19,7 @@ func (u *Runner) Status(ctx context.Context, r *registry.RolloutView) *pb.Rollou
 		return own
 	}
 	theirs := &pb.RolloutStatus{}
-	if leader == "" || u.ask(ctx, leader, MethodStatus, r.Key(), theirs) != nil {
+	if leader == "" || ask(ctx, u.cfg.Region, leader, MethodStatus, r.Key(), theirs) != nil {
 		own.State, own.Reason = pb.RolloutState_ROLLOUT_STATE_WAITING, "the leader of the region is not responding"
 	} else if theirs.GetId() == own.GetId() {
 		return theirs
@@ -27,15 +27,19 @@ func (u *Runner) Status(ctx context.Context, r *registry.RolloutView) *pb.Rollou
 	return own
 }
 
-func (u *Runner) status(r *registry.RolloutView) *pb.RolloutStatus {
+func storedStatus(r *registry.RolloutView) *pb.RolloutStatus {
 	m := r.Record
-	out := &pb.RolloutStatus{
+	return &pb.RolloutStatus{
 		Kind: r.Policy().Kind.Name(), Name: r.Policy().Name, Id: m.GetId(), State: m.GetState(), Step: m.GetStep(), Steps: r.Plan().Steps,
 		Reason: m.GetReason(), Progress: m.GetProgress(), Since: m.GetSince(),
 	}
+}
+
+func (u *Runner) status(r *registry.RolloutView) *pb.RolloutStatus {
+	out := storedStatus(r)
 	if r.Running() {
 		w := u.watched(r)
-		if out.Progress = cmp.Or(w.Progress, m.GetProgress()); w.Waiting != "" {
+		if out.Progress = cmp.Or(w.Progress, out.GetProgress()); w.Waiting != "" {
 			out.State, out.Reason = pb.RolloutState_ROLLOUT_STATE_WAITING, w.Waiting
 		}
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -71,4 +72,13 @@ func doneAway(request any) string {
 	default:
 		return ""
 	}
+}
+
+// Survives reports whether a group stores a namespace. After an error, the call that follows reports it.
+func (c *Client) Survives(ctx context.Context, namespace string) bool {
+	r, _ := c.Resources.GetResource(ctx, &pb.GetResourceRequest{
+		Kind: "namespace", Tenant: c.Tenant, Name: cmp.Or(namespace, "default"),
+		Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
+	})
+	return r.GetResource().GetNamespace().GetSurvive() == pb.Survive_SURVIVE_REGION
 }

@@ -39,11 +39,7 @@ func (m *Members) roster(s *setup, tenants []*tenant) *pb.Roster {
 				share.Members[region] = ""
 			case p != nil && s.active(t, region) && len(p.Doc.GetCaCertificates()) > 0:
 				if share.Members[region] = uid; findRegion(roster.GetRegions(), region) == nil {
-					roster.Regions = append(roster.Regions, &pb.Region{
-						Id: region, Name: p.Doc.GetName(), Addresses: p.Doc.GetAddresses(), ProbeAddresses: p.Doc.GetProbeAddresses(),
-						FeedKey: p.Doc.GetFeedKey(), CaCertificates: p.Doc.GetCaCertificates(), TrustDomain: p.Doc.GetTrustDomain(),
-						Group: p.Doc.GetGroup(),
-					})
+					roster.Regions = append(roster.Regions, introduced(p.Doc))
 				}
 			}
 		}
@@ -51,6 +47,14 @@ func (m *Members) roster(s *setup, tenants []*tenant) *pb.Roster {
 		roster.Tenants = append(roster.Tenants, share)
 	}
 	return roster
+}
+
+// introduced returns the part of a region's document that makes it a peer.
+func introduced(doc *pb.Region) *pb.Region {
+	return &pb.Region{
+		Id: doc.GetId(), Name: doc.GetName(), Addresses: doc.GetAddresses(), ProbeAddresses: doc.GetProbeAddresses(),
+		FeedKey: doc.GetFeedKey(), CaCertificates: doc.GetCaCertificates(), TrustDomain: doc.GetTrustDomain(), Group: doc.GetGroup(),
+	}
 }
 
 // markBarred marks the removed members of all tenants in a roster's list. It leaves room for the

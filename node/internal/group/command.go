@@ -328,7 +328,8 @@ func (c *command) disable(ctx context.Context) error {
 	if _, err := r.fresh(ctx); err != nil {
 		return err
 	}
-	if err := cmp.Or(read(r.store, func(rows state.Reader) error { return state.Holdable(rows, tenant, namespace) }), c.count()); err != nil {
+	holdable := read(r.store, func(rows state.Reader) error { return state.Holdable(rows, tenant, namespace) })
+	if err := cmp.Or(holdable, checkRollouts(r.views.View(), c.ns), c.count()); err != nil {
 		return err
 	}
 	return c.begin(ctx, r, stateDisabling)

@@ -31,7 +31,7 @@ func (r *replica) lead(ctx context.Context) {
 	r.awaitRaised(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
-	all.Go(func() { r.followRemovals(ctx) })
+	all.Go(func() { r.followMembers(ctx) })
 	started := map[registry.NamespaceKey]bool{}
 	for lifecycle.Sleep(ctx, dutyEvery) {
 		for ns := range r.current().namespaces {
@@ -107,6 +107,9 @@ func (c *change) enable(ctx context.Context) error {
 		c.State, c.Failure = stateOff, err.Error()
 		return nil
 	}
+	if err == nil && !c.hasAll() { // a prefix was placed or moved just before the holds
+		err = fault.New(fault.Busy, "a prefix of the namespace has not moved to the group yet")
+	}
 	if err == nil {
 		err = c.open(ctx, revision)
 	}
@@ -121,6 +124,15 @@ func final(err error) bool { return fault.Is(err, fault.Conflict) || fault.Is(er
 
 func (c *change) homes() []peering.Home {
 	return c.federation.Homes().Homes(c.space.Tenant, c.space.Namespace, "")
+}
+
+// hasAll reports whether the store has the group as the home of all names, and none of them is moving away.
+func (c *change) hasAll() bool {
+	prefixes, err := prefixesOf(c.replica, c.space)
+	return err == nil && !slices.ContainsFunc(prefixes, func(prefix string) bool {
+		home, err := c.federation.Homes().FreshHome(c.space.Tenant, c.space.Namespace, prefix)
+		return err != nil || !home.Here || home.State.Has(record.PlacementHeld)
+	})
 }
 
 // holdEverywhere has all regions of the tenant hold the namespace, and returns their highest revision.
@@ -196,6 +208,9 @@ func (c *change) open(ctx context.Context, revision uint64) error {
 
 // disable gives the namespace back to a region. The regions then release their holds by themselves.
 func (c *change) disable(ctx context.Context) error {
+	if obstacle := checkRollouts(c.views.View(), c.name); obstacle != nil && c.hasAll() { // it was started after the check
+		return c.giveUp(ctx, obstacle)
+	}
 	err := placeHold(ctx, c.store, record.Hold{Tenant: c.space.Tenant, Namespace: c.space.Namespace, Epoch: c.ID}, c.Principal)
 	if fault.Is(err, fault.Conflict) { // a key was written after the check
 		c.State, c.Failure = stateSurviving, err.Error()
@@ -206,6 +221,19 @@ func (c *change) disable(ctx context.Context) error {
 	}
 	if err == nil {
 		c.State = stateOff
+	}
+	return err
+}
+
+// giveUp ends an attempt to disable the setting before anything has moved. Keys would otherwise wait for the obstacle.
+func (c *change) giveUp(ctx context.Context, obstacle error) error {
+	epoch, err := holdOf(c.store, c.space.Tenant, c.space.Namespace)
+	if err == nil && epoch == c.ID {
+		hold := &record.Hold{Tenant: c.space.Tenant, Namespace: c.space.Namespace, Epoch: epoch, Release: true, Writer: writer(c.Principal)}
+		_, err = c.store.Propose(ctx, record.Op{Type: record.OpHold, Hold: hold})
+	}
+	if err == nil { // enabling may have been cancelled before its last step
+		c.State, c.Home, c.Failure = stateEnabling, cmp.Or(c.current().preferred, c.Home), obstacle.Error()
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -91,6 +92,8 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 	}
 	name, _ := h.cfg.Views.View().TenantName(tenant)
 	_, namespace, ok := h.cfg.Views.View().NamespaceIDs(name, q.Namespace)
+	in := registry.NamespaceOf(name, q.Namespace)
+	movable := cmp.Or(checkRollouts(h.cfg.Views.View(), in), checkGateways(h.cfg.Views.View(), in))
 	switch federated := ok && h.cfg.Federation.Homes().Federated(tenant, namespace); {
 	case name != q.Tenant: // keys are found by name, so they would be those of another tenant
 		answer.Obstacle = fmt.Sprintf("tenant %q has the name %q, and a group requires the same name in all regions", q.Tenant, name)
@@ -99,6 +102,8 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 			"run `supercluster namespace federate` there", h.name(h.self), q.Namespace)
 	case ok && !federated && from != idOf(h.self):
 		answer.Obstacle = "a namespace of that name exists and is not federated; run `supercluster namespace federate` in both regions first"
+	case movable != nil:
+		err = movable
 	case q.Epoch != 0:
 		err = h.holdFor(ctx, from, record.Hold{Tenant: tenant, Namespace: namespace, Epoch: q.Epoch})
 	default:

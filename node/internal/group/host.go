@@ -21,6 +21,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/live"
 	"supercluster/secrets/ca"
+	"supercluster/xds/rollouts"
 )
 
 const (
@@ -47,6 +48,7 @@ type Config struct {
 	Region     *region.Region
 	Views      *live.Runner
 	Federation *federation.Federation
+	Rollouts   *rollouts.Runner
 	// Credentials adds the identity and the TLS settings of a group to the configuration of its federation.
 	Credentials func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error)
 	Log         *slog.Logger
@@ -90,6 +92,7 @@ func (h *Host) Run(ctx context.Context) error {
 	var tidying sync.WaitGroup
 	defer tidying.Wait()
 	tidying.Go(func() { leading.While(ctx, h.cfg.Region.Leads, h.tidy) })
+	tidying.Go(func() { leading.While(ctx, h.cfg.Region.Leads, h.copyRollouts) })
 	for ctx.Err() == nil {
 		_, changed := h.cfg.Federation.Homes().List()
 		h.removeFolders()

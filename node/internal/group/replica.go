@@ -23,6 +23,7 @@ import (
 	"supercluster/registry/access"
 	"supercluster/registry/live"
 	"supercluster/secrets/ca"
+	"supercluster/xds/rollouts"
 )
 
 const (
@@ -140,6 +141,7 @@ func (r *replica) federate(id *ca.Identity, node string) (*ca.Issuer, error) {
 	}
 	r.federation = f
 	r.store.Handle(noderpc.GroupAdmin, r.handleAdmin)
+	r.store.Handle(rollouts.MethodStatus, r.host.cfg.Rollouts.HandleCopyStatus)
 	r.store.Handle(noderpc.Ages, f.HandleAges)
 	r.store.Handle(noderpc.Reach, f.HandleReach)
 	r.store.Handle(noderpc.Forward, f.HandleForward)
@@ -157,6 +159,7 @@ func (r *replica) serve(ctx context.Context, ready chan<- struct{}) error {
 		Region: r.store, Views: r.views, RegionName: r.doc.GetName(), Node: r.host.cfg.Node, Version: r.host.cfg.Version,
 		Federation: f.Admin(), Homes: f.Homes(), Sources: f, Adopter: f.Adopter(), SharedNamespaces: f.SharedNamespaces,
 		ForwardedRole: authn.ForwardedAs(nil, nil), InGroup: true, Log: r.host.cfg.Log,
+		Rollouts: rollouts.OfGroup{Replicas: r.store, Judge: r.judge},
 		Principal: func(context.Context) (access.Principal, error) {
 			return access.Principal{}, fault.New(fault.Unauthenticated, "a group accepts calls only from its peers")
 		},

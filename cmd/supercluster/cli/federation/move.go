@@ -168,7 +168,7 @@ func move(o *operation, to string, set func(*pb.MoveHomeRequest)) error {
 		set(req)
 		r, err := pb.NewMoveServiceClient(c.Conn).MoveHome(ctx, req)
 		if m := cmp.Or(r.GetProgress().GetPlacements()...); dryRun && m != nil && m.GetFrom() == m.GetTo() {
-			inGroup = survives(ctx, c, req.GetNamespace())
+			inGroup = c.Survives(ctx, req.GetNamespace())
 		}
 		return r.GetProgress(), err
 	}

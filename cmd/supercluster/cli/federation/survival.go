@@ -76,7 +76,11 @@ func setSurvival(o *operation, req *pb.SetSurvivalRequest) error {
 	}
 	o.notes = func(t *cli.Table, _ *pb.MoveProgress, done bool) {
 		if req.GetSurvive() == pb.Survive_SURVIVE_NODE {
-			t.Note("namespace %s has its home in %s, and replicates asynchronously", req.GetNamespace(), last.GetHome())
+			if done {
+				t.Note("namespace %s has its home in %s, and replicates asynchronously", req.GetNamespace(), last.GetHome())
+			} else {
+				t.Note("namespace %s would have its home in %s, and would replicate asynchronously", req.GetNamespace(), last.GetHome())
+			}
 			return
 		}
 		verb, regions := "would be", slices.Clone(last.GetRegions())
@@ -92,12 +96,6 @@ func setSurvival(o *operation, req *pb.SetSurvivalRequest) error {
 	return o.run()
 }
 
-// survives reports whether a group stores a namespace. After an error, the command that follows reports it.
-func survives(ctx context.Context, c *cli.Client, namespace string) bool {
-	r, _ := c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: "namespace", Tenant: c.Tenant, Name: namespace})
-	return r.GetResource().GetNamespace().GetSurvive() == pb.Survive_SURVIVE_REGION
-}
-
 // choosesLeader reports whether `namespace federate` without --survive names the leader of a surviving namespace. If it names
 // the group, it repeats the placement.
 func choosesLeader(a *cli.App, cmd *cobra.Command, namespace, home string) (chooses bool, _ error) {
@@ -107,7 +105,7 @@ func choosesLeader(a *cli.App, cmd *cobra.Command, namespace, home string) (choo
 	err := a.Connect(func(c *cli.Client) error {
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.Flags.Timeout)
 		defer cancel()
-		if chooses = survives(ctx, c, namespace); chooses {
+		if chooses = c.Survives(ctx, namespace); chooses {
 			status, _ := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
 			chooses = home != status.GetGroup().GetName() && home != status.GetGroup().GetId()
 		}

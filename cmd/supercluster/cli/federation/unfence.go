@@ -46,7 +46,7 @@ A restored group waits for its regions in the same way. --group lifts its fence.
 		case err != nil:
 			return err
 		case *dryRun:
-			return printUnfencePlan(a, status)
+			return printUnfencePlan(a, status, *group)
 		}
 		for _, line := range lossLines(status) {
 			a.Remark("%s", fault.Visible(line))
@@ -70,8 +70,11 @@ A restored group waits for its regions in the same way. --group lifts its fence.
 	return cmd
 }
 
-func printUnfencePlan(a *cli.App, status *pb.GetFederationResponse) error {
+func printUnfencePlan(a *cli.App, status *pb.GetFederationResponse, group bool) error {
 	if status.GetFence() == pb.Fence_FENCE_NONE && doubtLines(status) == nil {
+		if group {
+			return fault.New(fault.Conflict, "the group is not fenced")
+		}
 		return fault.New(fault.Conflict, "the region is not fenced")
 	}
 	return a.Print(&pb.UnfenceResponse{Recovery: status.GetRecovery()}, func(t *cli.Table) {

@@ -72,6 +72,9 @@ lists the rollouts of this region.`,
 			return a.Connect(func(c *cli.Client) error { return waitPromoted(cmd.Context(), a, c, req, *wait) })
 		}
 		return a.Poll(cmd, *watch, func(ctx context.Context, c *cli.Client) error {
+			if req.GetRead() == nil && !cmd.Flags().Changed("level") && c.Survives(ctx, c.Namespace) { // only its group has all rollouts
+				req.Read = &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME}
+			}
 			all, err := listRollouts(ctx, c, req)
 			if err != nil {
 				return err
