@@ -55,14 +55,11 @@ func (cs *Set) OffersTenant(name string) bool {
 func (cs *Set) changesFor(share *pb.SharedTenant) (changes []record.Channel, err error) {
 	uid, _ := peering.ParseID(share.GetUid())
 	selector := record.Selector{{Tenant: uid}}
-	audience := [][16]byte{cs.here.Identity.RegionID} // an empty one would admit every peer
-	for member, remote := range share.GetMembers() {
-		if id, ok := peering.ParseID(member); ok && remote != "" {
-			audience = append(audience, id)
-		}
-	}
-	sortIDs(audience)
 	err = cs.here.Read(func(r state.Reader) error {
+		audience, err := cs.audienceOf(r, share)
+		if err != nil {
+			return err
+		}
 		docs, err := state.Channels(r)
 		for _, class := range placingClasses {
 			want := record.Channel{Name: share.GetName(), Class: class, Projection: record.ProjectionFull, Selector: selector, Audience: audience}
@@ -77,6 +74,30 @@ func (cs *Set) changesFor(share *pb.SharedTenant) (changes []record.Channel, err
 		return err
 	})
 	return changes, err
+}
+
+// audienceOf returns the group and the members of a tenant, without those that it has unlinked.
+func (cs *Set) audienceOf(r state.Reader, share *pb.SharedTenant) ([][16]byte, error) {
+	audience := [][16]byte{cs.here.Identity.RegionID} // an empty one would admit every peer
+	for member, remote := range share.GetMembers() {
+		id, _ := peering.ParseID(member)
+		uid, listed := peering.ParseID(remote)
+		alias, _, found, err := state.FindRegion(r, id)
+		if err != nil {
+			return nil, err
+		}
+		if !found || !listed {
+			continue
+		}
+		links, err := state.Links(r, alias)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(links, func(l state.TenantLink) bool { return l.Remote == uid }) {
+			audience = append(audience, id)
+		}
+	}
+	return sortIDs(audience), nil
 }
 
 func sortIDs(all [][16]byte) [][16]byte {
