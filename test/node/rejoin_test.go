@@ -241,3 +241,28 @@ func TestRejoin_DataFromBeforeTheGroup(t *testing.T) {
 		t.Errorf("the keys are %q", got)
 	}
 }
+
+// The backup has this region as the home. Its store would evaluate a condition before it meets the fence.
+func TestRejoin_RestoredMemberFailsNoCondition(t *testing.T) {
+	d, all := startGroupRegions(t, 3)
+	home, backups := all[0], t.TempDir()
+	home.do("config put c old")
+	home.do("backup create --out %s", backups)
+	files, _ := filepath.Glob(filepath.Join(backups, "*"))
+	home.do(enableSurvival)
+	home.do("config delete c")
+	home.awaitGroup()
+	home.restart(func() {
+		wipeDevRegion(t, home.Config.DataDir)
+		_, _, err := node.Restore(t.Context(), *home.Config, fromFile(t, files[0]))
+		if err = errors.Join(err, d.SetCut("dc1", "dc2", true), d.SetCut("dc1", "dc3", true)); err != nil {
+			t.Fatal(err)
+		}
+	})
+	home.rejects("config put c new --create --timeout 3s", "heals from its peers")
+	home.rejects("config get c --level home --timeout 3s", "whether the group stores")
+	if err := d.SetCut("", "", false); err != nil {
+		t.Fatal(err)
+	}
+	home.succeeds("config put c new --create")
+}

@@ -74,7 +74,11 @@ func (s *strike) note(format string, args ...any) {
 func (s *strike) endure(ctx context.Context, servers []*server) error {
 	if s.settled {
 		began := time.Now()
-		if err := s.awaitWrites(ctx, resumeWithin, servers); err != nil {
+		within := resumeWithin
+		if len(servers) == len(s.servers) { // the leader must move, and the voters may change first
+			within = recoverWithin
+		}
+		if err := s.awaitWrites(ctx, within, servers); err != nil {
 			return err
 		}
 		s.note("%d servers wrote after %v", len(servers), time.Since(began).Round(10*time.Millisecond))

@@ -67,11 +67,26 @@ func (g *Gate) AwaitHome(ctx context.Context, tenant, namespace uint32, write bo
 		return nil
 	}
 	return g.awaitJudgement(ctx, func() (bool, error) {
-		// The fence and AwaitPeers protect the writes of a namespace that is known to be federated.
-		if g.cfg.Peers.StoredByGroup(tenant, namespace) || write && g.cfg.Peers.Federated(tenant, namespace) {
+		if g.cfg.Peers.StoredByGroup(tenant, namespace) {
 			return false, nil
 		}
+		if write && g.cfg.Peers.Federated(tenant, namespace) {
+			if err := g.checkFence(); err != nil {
+				return false, err
+			}
+		}
 		return g.judgeKeys(tenant, namespace)
+	})
+}
+
+// checkFence fails as a write to a fenced store does. The store would evaluate the conditions first, on data that may be outdated.
+func (g *Gate) checkFence() error {
+	return g.here.Read(func(r state.Reader) error {
+		row, _, err := state.ReadFederation(r)
+		if err != nil || row.Fence != record.FenceHealing {
+			return err
+		}
+		return fault.New(fault.Unavailable, "the region runs on restored data and heals from its peers (%s); try again in a while", row.Reason)
 	})
 }
 

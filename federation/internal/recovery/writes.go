@@ -31,6 +31,9 @@ func (g *Gate) AwaitPeers(ctx context.Context, op record.Op) error {
 		return nil
 	}
 	for _, w := range writes {
+		if g.cfg.Peers.Federated(w.Key.Tenant, w.Key.Namespace) {
+			continue
+		}
 		if err := g.AwaitHome(ctx, w.Key.Tenant, w.Key.Namespace, true); err != nil {
 			return err
 		}
