@@ -95,6 +95,7 @@ func (m *Members) admitToGroup(ctx context.Context, p *parts, d *draft, req *joi
 	if err := d.Enter(req.Node, req.Address, roster.Hash(req.Claim), m.r.cfg.Group.Zones); err != nil {
 		return err
 	}
+	m.admittedAt.Store(req.Node, time.Now())
 	return m.commit(ctx, p, d, "node "+req.Node, req.Node+" joins")
 }
 

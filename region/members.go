@@ -34,6 +34,8 @@ type Members struct {
 	ended chan error
 	// stepped is called after each step of the leader; of tests.
 	stepped func(context.Context, roster.Step)
+	// admittedAt has the time at which this node last admitted each name to its group.
+	admittedAt sync.Map
 }
 
 func newMembers(r *Region) *Members {

@@ -159,8 +159,11 @@ func (m *Members) step(ctx context.Context, p *parts, began time.Time) (step ros
 	return step, err
 }
 
-// silence returns how long a member has not been heard, counting from began at the earliest.
+// silence returns how long a member has not been heard, counting from began or its admission at the earliest.
 func (m *Members) silence(name string, began time.Time) time.Duration {
+	if at, ok := m.admittedAt.Load(name); ok && at.(time.Time).After(began) {
+		began = at.(time.Time)
+	}
 	if ago, heard := m.r.wire.LastHeard(name); heard {
 		return min(ago, time.Since(began))
 	}
