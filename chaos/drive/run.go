@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	liveFor  = 5 * time.Minute // one run, at the most
-	startFor = time.Minute     // its regions
+	liveFor  = 8 * time.Minute // one run, at the most
+	startFor = 3 * time.Minute // its regions
 	lookFor  = 2 * time.Second // longer than the time for healing: one look at the digests
 )
 

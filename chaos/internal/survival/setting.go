@@ -20,12 +20,15 @@ func (w *world) addMoving(ctx context.Context) error {
 		return err
 	}
 	w.stores = append(w.stores, &store{w, movingStore})
-	return w.set(ctx, pb.Survive_SURVIVE_REGION)
+	return w.setAt(ctx, first, pb.Survive_SURVIVE_REGION) // the others may not know its home yet
 }
 
-// set changes the setting of the second namespace. It repeats the command after an error, as the documentation says.
 func (w *world) set(ctx context.Context, survive pb.Survive) error {
-	at := w.members[w.run.Plan.Seed%2]
+	return w.setAt(ctx, w.members[w.run.Plan.Seed%2], survive)
+}
+
+// setAt changes the setting of the second namespace. It repeats the command after an error, as the documentation says.
+func (w *world) setAt(ctx context.Context, at *member, survive pb.Survive) error {
 	req := &pb.SetSurvivalRequest{Namespace: movingStore, Survive: survive, Home: at.Name}
 	return await(ctx, recoverWithin, survive.String(), func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package region
 
 import (
@@ -22,7 +24,7 @@ func TestGroup_SilenceCountsFromAdmission(t *testing.T) {
 	}
 	r, err := New(Config{
 		Region: "group", ID: [16]byte{1}, Node: "n1@a", Members: map[string]string{"n1@a": listener.Addr().String()},
-		DataDir: t.TempDir(), Listener: listener, Bootstrap: true,
+		DataDir: t.TempDir(), Listener: listener, Bootstrap: true, ElectionTimeout: time.Second,
 		Group: &GroupConfig{
 			Zones: roster.Zones{All: []string{"a", "b"}}, Preferred: func() string { return "" }, ReplaceAfter: replaceAfter,
 			Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("it has not started") },
@@ -38,7 +40,7 @@ func TestGroup_SilenceCountsFromAdmission(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	wait.For(t, time.Minute, "the group", func() bool { return r.Status().FeatureLevel == record.FeatureLevel })
+	wait.For(t, 20*time.Second, "the group", func() bool { return r.Status().FeatureLevel == record.FeatureLevel })
 	for _, name := range []string{"n1@b", "n2@b"} { // the second meets a leader that is older than replaceAfter
 		began := time.Now()
 		join := &joinRequest{Node: name, Address: listener.Addr().String(), Claim: name, Level: record.FeatureLevel}
