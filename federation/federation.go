@@ -91,10 +91,16 @@ type Config struct {
 	History func() string
 	Founder bool
 	// HostGroup makes a wiped region rejoin without an invitation, and reject keys while the group may store them. It requires
-	// History. PeersFile, which may be empty, is where this node keeps its peers outside the data directory. OldIdentity is
-	// set if the identity is too old to assume that a region without data is new.
-	HostGroup, OldIdentity bool
-	PeersFile              string
+	// History. The next four fields apply only with it.
+	HostGroup bool
+	// Wiped is set if a Founder knows that the region has had peers, and that it never removed one.
+	Wiped bool
+	// OldIdentity is set if the identity is too old to assume that a region without data is new.
+	OldIdentity bool
+	// OwnPart describes this region for its signed list of peers. It may be nil.
+	OwnPart func() peering.OwnPart
+	// GroupStores reports whether this server knows from its own files that the group stores a namespace. It may be nil.
+	GroupStores func(tenant, namespace uint32) bool
 	// SendOnce turns duplicates of small changes off. That halves their bytes, and a lost packet delays them by a round trip.
 	SendOnce bool
 	Tuning   Tuning
@@ -127,6 +133,7 @@ type Federation struct {
 	cfg        Config
 	here       *local.Region
 	endpoint   *link.Endpoint
+	port       port
 	peers      *peering.Registry
 	admission  *peering.Admission
 	members    *membership.Members
@@ -171,6 +178,7 @@ func New(cfg Config) (*Federation, error) {
 	}
 	f.gate, f.admission.Fates = f.newGate(), f.adopter
 	f.admission.Rejoiner, f.healer.SignsPeers, f.healer.Listed = f.gate, cfg.HostGroup, f.gate.Listed
+	f.healer.OwnPart = cfg.OwnPart
 	l := cfg.Link
 	f.gate.Observe(&l)
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}
@@ -252,7 +260,7 @@ func (f *Federation) Run(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
-		f.endpoint.Run, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.load.Run, f.exports.Run, f.contact.run, f.gate.Run,
+		f.servePort, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.load.Run, f.exports.Run, f.contact.run, f.gate.Run,
 	} {
 		g.Go(func() error { return part(ctx) })
 	}

@@ -6,7 +6,8 @@ func (f *Federation) newGate() *recovery.Gate {
 	return recovery.New(recovery.Config{
 		Here: f.here, Peers: f.peers, Ask: f.uplinks.Ask, Judge: f.checkHead, Obstacles: f.healer.Problems,
 		Founder: f.cfg.Founder, History: f.cfg.History, CanCommit: f.cfg.CanCommit, SecretsFollowed: f.secretsFollowed,
-		HostGroup: f.cfg.HostGroup, PeersFile: f.cfg.PeersFile, OldIdentity: f.cfg.OldIdentity, KnowsNamespaces: f.healer.KnowsNamespaces,
+		HostGroup: f.cfg.HostGroup, Wiped: f.cfg.Wiped, OldIdentity: f.cfg.OldIdentity, GroupStores: f.cfg.GroupStores,
+		KnowsNamespaces: f.healer.KnowsNamespaces,
 	})
 }
 

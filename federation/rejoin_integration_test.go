@@ -5,7 +5,6 @@ package federation
 import (
 	"bytes"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -163,22 +162,19 @@ func TestRejoin_RemovedPeerIsNeverTrusted(t *testing.T) {
 	})
 }
 
-func TestRejoin_SinglePeerNeedsTheFile(t *testing.T) {
-	for _, kept := range []bool{false, true} {
+func TestRejoin_SinglePeerIsTrustedOnlyInDev(t *testing.T) {
+	for _, dev := range []bool{false, true} {
 		withHost(t, func(t *testing.T, w *world, a, b, c *site) {
-			if kept {
-				a.peersFile = filepath.Join(t.TempDir(), "peers")
-				a.restarts()
-			}
 			a.succeeds(a.fed().Admin().RemovePeer(t.Context(), c.name, record.Writer{}))
 			a.isListedBy(1, b)
+			a.wiped = dev
 			a.startsEmpty()
-			if kept {
+			if dev {
 				time.Sleep(20 * time.Second) // virtual
 				a.servers[0].servesKeys(1, false)
 			}
 			w.isolate(a, false)
-			if !kept {
+			if !dev {
 				a.hasNoPeers()
 				a.reportsEmpty("no second former peer")
 				a.rejoins(b)
@@ -186,6 +182,40 @@ func TestRejoin_SinglePeerNeedsTheFile(t *testing.T) {
 			w.until(15*time.Second, "the peer", func() bool { return a.fed().peers.Find(b.id) != nil })
 			a.finishesHealing()
 			w.allShow(denyRule, "deny", a)
+		})
+	}
+}
+
+func TestRejoin_GroupVouchesForAnAbsentPeer(t *testing.T) {
+	for _, members := range []string{"a b c", "a b c absent", "a b absent", "b c"} {
+		t.Run(members, func(t *testing.T) {
+			withHost(t, func(_ *testing.T, w *world, a, b, c *site) {
+				absent, group := w.region("delta"), w.region("epsilon")
+				group.group = &pb.Group{}
+				for name, s := range map[string]*site{"a": a, "b": b, "c": c, "absent": absent} {
+					if slices.Contains(strings.Fields(members), name) {
+						group.group.Members = append(group.group.Members, idText(s.id))
+					}
+				}
+				group.restarts()
+				for _, s := range []*site{absent, group} {
+					s.reachCurrentLevel()
+					w.mesh(a, s)
+				}
+				time.Sleep(10 * time.Second) // virtual
+				a.isListedBy(4, b, c, absent, group)
+				a.startsEmpty()
+				for _, s := range []*site{b, c, group} {
+					w.heal(a, s)
+				}
+				a.hasNoPeers()
+				if members == "a b c" {
+					w.until(15*time.Second, "the peers", func() bool { return a.fed().peers.Find(b.id) != nil })
+					return
+				}
+				a.hasNoPeers()
+				a.reportsEmpty("reached it: delta")
+			})
 		})
 	}
 }

@@ -306,7 +306,17 @@ func (d *devRegions) federate(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	return d.markFederated()
+}
+
+// markFederated lets the regions notice a later loss of their data.
+func (d *devRegions) markFederated() (err error) {
+	for _, r := range d.all {
+		if peers, _ := r.running().Federation.Homes().List(); len(peers) > 0 {
+			err = errors.Join(err, os.WriteFile(federatedFile(r.config), nil, 0o600))
+		}
+	}
+	return err
 }
 
 // joinDevRegion joins a region, after waiting for both to raise their feature level.

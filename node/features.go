@@ -50,6 +50,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		task("probe", func(ctx context.Context) error { return serveProbe(ctx, p.listeners.probe) }),
 		newAPIAssembly(e, api),
 		task("join progress", e.showProgress),
+		newRecall(p, peers), // before the storage, which waits for it
 		storage,
 		task("region name", regionNameCheck{p.config, p.identity, e.region, peers}.run),
 		auditing, // before everything that records entries

@@ -30,7 +30,8 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 		View: e.live.View, Rates: proxies.Rates, Forward: api.forwarded, Proxies: api.proxies, SendOnce: !e.config.Federation.Copies,
 		LoadFile: filepath.Join(e.config.DataDir, "shares.v1"), FrozenFile: filepath.Join(e.config.DataDir, "frozen.v1"),
 		History: e.region.HistoryID, Founder: e.founds(),
-		HostGroup: e.config.Federation.HostGroup, PeersFile: peersFile(e.config), OldIdentity: e.hasOldIdentity(),
+		HostGroup: e.config.Federation.HostGroup, Wiped: e.dev && e.founds(), OldIdentity: e.hasOldIdentity(), OwnPart: e.ownPart,
+		GroupStores: func(tenant, namespace uint32) bool { return later.group.Stores(tenant, namespace) },
 		Readiness: func(ctx context.Context, tenants []uint32) *pb.RegionReadiness {
 			reporter := readiness.Reporter{Views: e.live, Region: e.region, Schedules: schedules, Federation: later.federation.Admin()}
 			return reporter.ForPeer(ctx, tenants)

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"time"
 
 	"supercluster/internal/config"
@@ -67,19 +68,24 @@ func (r gatedRegion) incomplete() bool {
 
 // founds reports whether this node is about to create a region without data. It must be called before the region runs.
 func (p *process) founds() bool {
-	id, err := region.StoredID(p.config.DataDir)
-	return (p.bootstrap && !p.dev || p.dev && hadPeers(p.config)) && err == nil && id == [16]byte{}
+	return (p.bootstrap && !p.dev || p.dev && hadPeers(p.config)) && p.isEmpty() || p.refounds()
 }
 
-// peersFile is where a server that hosts the group keeps the list of its region's peers.
-func peersFile(c config.Server) string { return identityPaths(c.Identity).Region + ".peers" }
+func (p *process) isEmpty() bool {
+	id, err := region.StoredID(p.config.DataDir)
+	return err == nil && id == [16]byte{}
+}
+
+// federatedFile marks the identity of a region that dev has joined to others.
+func federatedFile(c config.Server) string { return filepath.Join(c.Identity.Dir, "federated") }
 
 func hadPeers(c config.Server) bool {
-	_, err := os.Stat(peersFile(c))
+	_, err := os.Stat(federatedFile(c))
 	return c.Federation.HostGroup && err == nil
 }
 
-// hasOldIdentity reports whether the identity is too old to assume that a region without data is new.
+// hasOldIdentity reports whether the identity is too old to assume that a region without data is new. --bootstrap may have been
+// left in a unit file.
 func (p *process) hasOldIdentity() bool {
 	return !p.dev && time.Since(p.identity.Created) > 24*time.Hour
 }

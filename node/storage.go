@@ -26,6 +26,10 @@ func newStorage(p *process, later *late) (env, feature) {
 	cfg.GRPC, cfg.HTTP = advertised(c.Advertise.GRPC, c.Listen.GRPC), advertised(c.Advertise.HTTP, c.Listen.HTTP)
 	cfg.Federation, cfg.Probe, cfg.Vault, cfg.Etcd = p.federationAddress(), p.probeAddress(), p.compatAddress(vaultAPI), p.etcdURL()
 	cfg.CurrentKeyID = func() string { return later.ring.JoinKeyID() }
+	if p.refounds() {
+		cfg.Refound = func() error { return p.mayRefound(later.federation) }
+		cfg.ManualFinish = false // the region has had the level that rejoining needs
+	}
 	cfg.Log, cfg.Meter = p.log("region"), p.meter("region")
 	r, err := region.New(cfg)
 	if err != nil {

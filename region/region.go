@@ -77,6 +77,8 @@ type Config struct {
 	ManualFinish bool
 	// Bootstrap allows the first start, on an empty folder.
 	Bootstrap bool
+	// Refound, if set, allows it instead once it returns nil, and all members are empty. Its error says what it waits for.
+	Refound func() error
 	// Dev is for one node on a desk: short elections, and the first start needs no Bootstrap.
 	Dev bool
 	// ElectionTimeout is the setting raft.election-timeout, which extends the other timeouts. Zero means the default.
@@ -258,7 +260,7 @@ func (r *Region) Run(ctx context.Context) error {
 func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) (*parts, error) {
 	folder, err := node.OpenFolder(ctx, node.FolderConfig{
 		Dir: r.cfg.DataDir, Region: r.cfg.Region, Node: r.cfg.Node, Members: slices.Collect(maps.Keys(r.cfg.Members)),
-		RegionID: r.cfg.ID, Bootstrap: r.cfg.Bootstrap, Standby: r.cfg.Standby, Dev: r.cfg.Dev, Log: r.log,
+		RegionID: r.cfg.ID, Bootstrap: r.cfg.Bootstrap, Refound: r.cfg.Refound, Standby: r.cfg.Standby, Dev: r.cfg.Dev, Log: r.log,
 		Probe: r.probe, AnswerProbes: answerProbes, Announce: r.check.beginning.Store, ElectionTimeout: r.cfg.ElectionTimeout,
 	})
 	if err != nil {

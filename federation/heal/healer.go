@@ -30,9 +30,10 @@ const (
 
 // Healer restores the settings and records that this region has lost and that its peers still have.
 type Healer struct {
-	// SignsPeers makes the region publish a signed list of its peers. Listed returns the list by which it is rejoining,
-	// and may be nil. Both must be set before Heal is called.
+	// SignsPeers makes the region publish a signed list of its peers, with the result of OwnPart. Listed returns the list by
+	// which it is rejoining. The functions may be nil. All must be set before Heal is called.
 	SignsPeers bool
+	OwnPart    func() peering.OwnPart
 	Listed     func(state.Reader) (*peering.PeerList, error)
 
 	here  *local.Region
@@ -58,7 +59,9 @@ type Healer struct {
 	wait      retry.Backoff
 	signed    int64  // the time of the newest head that was recovered
 	published uint64 // the system revision at which the setup was last compared
-	loginPace *rate.Limiter
+	// publishedOwn is the result of OwnPart at that time.
+	publishedOwn peering.OwnPart
+	loginPace    *rate.Limiter
 }
 
 // start is the state in which this process found the store.

@@ -2,12 +2,13 @@ package heal
 
 import (
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/peering"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
 // signPeers adds the signed list of peers to a setup. A region that has one keeps it current under any leader.
-func (f *Healer) signPeers(setup *pb.RegionSetup, before []byte) error {
+func (f *Healer) signPeers(setup *pb.RegionSetup, own peering.OwnPart, before []byte) error {
 	return f.here.Read(func(r state.Reader) error {
 		level, err := state.AppliedLevel(r)
 		if err != nil || level < record.LevelSurvival {
@@ -23,7 +24,7 @@ func (f *Healer) signPeers(setup *pb.RegionSetup, before []byte) error {
 		}
 		at, err := state.PositionsOf(r)
 		if err == nil {
-			setup.SignedPeers, err = f.peers.SignPeerList(setup, before, row.Incarnation, at.System)
+			setup.SignedPeers, err = f.peers.SignPeerList(setup, own, before, row.Incarnation, at.System)
 		}
 		return err
 	})

@@ -17,8 +17,12 @@ import (
 func (f *Healer) publishSetup(ctx context.Context) error {
 	var setup *pb.RegionSetup
 	var at record.Positions
+	var own peering.OwnPart // it can follow the system revision with a delay
+	if f.OwnPart != nil {
+		own = f.OwnPart()
+	}
 	err := f.here.Read(func(r state.Reader) (err error) {
-		if at, err = state.PositionsOf(r); err == nil && at.System != f.published {
+		if at, err = state.PositionsOf(r); err == nil && (at.System != f.published || !own.Equal(f.publishedOwn)) {
 			setup, err = readSetup(r)
 		}
 		return err
@@ -28,7 +32,7 @@ func (f *Healer) publishSetup(ctx context.Context) error {
 			setup.RevokedTokens, setup.ForgottenRevocations = doc.GetSetup().GetRevokedTokens(), doc.GetSetup().GetForgottenRevocations()
 			before := doc.GetSetup().GetSignedPeers()
 			doc.Setup = setup
-			return f.signPeers(setup, before)
+			return f.signPeers(setup, own, before)
 		})
 	}
 	done := true
@@ -36,7 +40,7 @@ func (f *Healer) publishSetup(ctx context.Context) error {
 		done, err = f.publishRevocations(ctx)
 	}
 	if err == nil && done {
-		f.published = at.System
+		f.published, f.publishedOwn = at.System, own
 	}
 	return err
 }

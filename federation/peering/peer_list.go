@@ -34,10 +34,22 @@ func (g *Registry) OpenPeerList(signed []byte) (*PeerList, error) {
 	return &PeerList{Signed: signed, list: list}, nil
 }
 
+// OwnPart is what a list says about the region that has signed it.
+type OwnPart struct {
+	Voters        []string
+	AccessControl bool
+}
+
+// Equal reports whether nothing differs.
+func (o OwnPart) Equal(other OwnPart) bool {
+	return o.AccessControl == other.AccessControl && slices.Equal(o.Voters, other.Voters)
+}
+
 // SignPeerList returns the signed list of the current peers in a setup. That is before, if nothing has changed.
-func (g *Registry) SignPeerList(setup *pb.RegionSetup, before []byte, incarnation, revision uint64) ([]byte, error) {
+func (g *Registry) SignPeerList(setup *pb.RegionSetup, own OwnPart, before []byte, incarnation, revision uint64) ([]byte, error) {
 	old, _ := g.OpenPeerList(before) // nil if there is none, or the key was replaced
-	list := &pb.PeerList{Incarnation: incarnation, Revision: old.message().GetRevision()}
+	list := &pb.PeerList{Incarnation: incarnation, Revision: old.message().GetRevision(), Voters: own.Voters}
+	list.AccessControl = own.AccessControl || old.AccessControl() // a view may lag, and `rbac init` cannot be undone
 	for _, p := range setup.GetPeers() {
 		if p.GetRemoved() {
 			continue
@@ -52,7 +64,7 @@ func (g *Registry) SignPeerList(setup *pb.RegionSetup, before []byte, incarnatio
 	if old != nil && proto.Equal(list, old.list) {
 		return before, nil
 	}
-	list.Revision = revision
+	list.Revision = max(revision, list.GetRevision()+1)
 	encoded, err := local.Encode(list)
 	signature := g.here.Identity.Sign(append([]byte(peerListContext), encoded...))
 	return append(signature[:], encoded...), err
@@ -70,6 +82,12 @@ func (l *PeerList) message() *pb.PeerList {
 
 // Peers returns the entries, which must not be modified.
 func (l *PeerList) Peers() []*pb.ListedPeer { return l.message().GetPeers() }
+
+// Voters returns the names of the region's voters, which must not be modified.
+func (l *PeerList) Voters() []string { return l.message().GetVoters() }
+
+// AccessControl reports whether `rbac init` had run in the region.
+func (l *PeerList) AccessControl() bool { return l.message().GetAccessControl() }
 
 // Incarnation returns the incarnation that signed the list.
 func (l *PeerList) Incarnation() uint64 { return l.message().GetIncarnation() }

@@ -54,6 +54,9 @@ func (f *Folder) mayBegin(ctx context.Context, cfg FolderConfig) error {
 		return fault.New(fault.Conflict, "data directory %s is empty, and a replica or a standby cannot bootstrap a region", cfg.Dir).
 			WithHint("create a token with `supercluster members add %s --role standby` or `--role replica`, then run `supercluster join`", cfg.Node)
 	}
+	if cfg.Refound != nil {
+		return f.mayRefound(ctx, cfg)
+	}
 	if !cfg.Bootstrap && !cfg.Dev {
 		return fault.New(fault.Conflict, "data directory %s is empty", cfg.Dir).
 			WithHint("to start a new region, add --bootstrap on every node; if this node had data before, " +

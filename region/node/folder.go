@@ -55,6 +55,8 @@ type FolderConfig struct {
 	// Bootstrap allows the first start, on an empty folder; so does Dev. Neither changes anything for a used folder.
 	Bootstrap bool
 	Dev       bool
+	// Refound, if set, allows the first start without Bootstrap once it returns nil, and all members are empty. It requires Probe.
+	Refound func() error
 	// Standby: the node is not to vote, and so founds no region.
 	Standby bool
 	// Probe asks a member whether its region knows this node. AnswerProbes is called before the first probe: from then on this node answers

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,22 +41,18 @@ func wipeDevRegion(t *testing.T, dir string) {
 	}
 }
 
-// awaitPeerLists waits until each region has the newest list of all its peers, and its own in a file.
+// awaitPeerLists waits until each region has the newest list of all its peers.
 func awaitPeerLists(t *testing.T, d *testdev.Regions) {
 	t.Helper()
 	wait.For(t, time.Minute, "the lists of peers", func() bool {
 		for _, r := range d.All {
 			peers, _ := r.Running().Federation.Admin().Peers()
 			for _, other := range d.All {
-				files, _ := filepath.Glob(filepath.Join(other.Config.Identity.Dir, "*.peers"))
-				if len(files) != 1 {
-					return false
-				}
-				kept, _ := os.ReadFile(files[0])
-				found := other == r
+				own, _, _ := other.Running().Federation.Admin().StoredSelf()
+				signed, found := own.GetSetup().GetSignedPeers(), other == r
 				for _, p := range peers {
 					setup := p.GetRegion().GetSetup()
-					found = found || len(setup.GetPeers()) == len(peers) && bytes.Equal(setup.GetSignedPeers(), kept)
+					found = found || len(setup.GetPeers()) == len(peers) && len(signed) > 0 && bytes.Equal(setup.GetSignedPeers(), signed)
 				}
 				if !found {
 					return false
@@ -265,4 +262,34 @@ func TestRejoin_RestoredMemberFailsNoCondition(t *testing.T) {
 		t.Fatal(err)
 	}
 	home.succeeds("config put c new --create")
+}
+
+// The region's own data predates the group, and nothing but the server's replica of the group contradicts it.
+func TestRejoin_CutOffWithDataFromBeforeTheGroup(t *testing.T) {
+	d, all := startGroupRegions(t, 3)
+	home, old := all[0], filepath.Join(t.TempDir(), "old")
+	awaitPeerLists(t, d)
+	home.do("namespace create other")
+	home.Stop()
+	if err := errors.Join(os.CopyFS(old, os.DirFS(home.Config.DataDir)), home.Start(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	home.succeeds(enableSurvival)
+	wait.For(t, time.Minute, "the record of the namespace", func() bool {
+		files, _ := filepath.Glob(filepath.Join(home.Config.DataDir, "group", "*", "namespaces.json"))
+		return slices.ContainsFunc(files, func(file string) bool {
+			data, _ := os.ReadFile(file)
+			return bytes.Contains(data, []byte("default"))
+		})
+	})
+	for _, r := range all {
+		r.Stop()
+	}
+	moved := os.Rename(filepath.Join(home.Config.DataDir, "group"), filepath.Join(old, "group"))
+	home.Config.DataDir = old
+	if err := errors.Join(moved, home.Start(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	home.succeeds("kv put -n other leader dc1")
+	home.rejects("kv put leader dc1", "the group stores the keys")
 }

@@ -43,6 +43,9 @@ type founding struct {
 
 func (f *founding) open() bool { return f.History != "" }
 
+// markEmpty records the proof of a loss, also after the probation.
+func (f *founding) markEmpty(history string) { f.History, f.Empty, f.Clients = history, true, nil }
+
 func foundingKey() record.Key {
 	return record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "founding"}
 }

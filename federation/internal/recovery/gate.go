@@ -50,10 +50,12 @@ type Config struct {
 	SecretsFollowed func(revision uint64) bool
 	// HostGroup makes a wiped region rejoin by itself, and guards the keys. The fields below apply only with it.
 	HostGroup bool
-	// PeersFile is where the node keeps the signed list of peers. It may be empty.
-	PeersFile string
+	// Wiped is set if a Founder knows that the region has had peers, and that it never removed one.
+	Wiped bool
 	// OldIdentity is set if the identity is too old to assume that a region without data is new.
 	OldIdentity bool
+	// GroupStores reports whether this server knows from its own files that the group stores a namespace. It may be nil.
+	GroupStores func(tenant, namespace uint32) bool
 	// KnowsNamespaces reports whether a healing has recovered which namespaces are federated.
 	KnowsNamespaces func(state.Reader) (bool, error)
 }
@@ -77,8 +79,6 @@ type Gate struct {
 
 	// warned is set once Run has logged that an unknown region connects.
 	warned bool
-	// lastKept is the list of peers that Run has last tried to write.
-	lastKept []byte
 	// began is when loaded was closed, and unusedAt when Run last saw the region without data.
 	began, unusedAt time.Time
 
@@ -94,6 +94,8 @@ type Gate struct {
 	suspected bool
 	// unstored are the clients that this node has failed to add to the founding record.
 	unstored []uint64
+	// early is what this node has heard before the first phase was known.
+	early testimony
 }
 
 type published struct {
@@ -155,7 +157,6 @@ func (g *Gate) Run(ctx context.Context) error {
 		g.check(ctx)
 		g.review(ctx)
 		g.logFailure(g.rejoin(ctx))
-		g.keepList()
 		if !lifecycle.Await(ctx, g.wake) {
 			return nil
 		}
@@ -171,7 +172,7 @@ func (g *Gate) load(ctx context.Context) error {
 	if err := g.found(ctx); err != nil {
 		return err
 	}
-	return g.recallList(ctx)
+	return g.storeRecall(ctx)
 }
 
 // facts is what the store says about the region.

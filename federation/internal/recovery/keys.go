@@ -52,8 +52,8 @@ func (g *Gate) AwaitKeys(ctx context.Context, tenant, namespace uint32) error {
 		return nil
 	}
 	if g.knowsHomes() {
-		if g.cfg.Peers.StoredByGroup(tenant, namespace) { // its hold may have been lost
-			return errKeys("the group stores the keys of this namespace, and this server does not use its replica yet")
+		if g.storedByGroup(tenant, namespace) { // its hold may have been lost
+			return errKeys(keysInGroup)
 		}
 		return nil
 	}
@@ -112,7 +112,12 @@ func (g *Gate) awaitJudgement(ctx context.Context, judge func() (passes bool, _ 
 	}
 }
 
+func (g *Gate) storedByGroup(tenant, namespace uint32) bool {
+	return g.cfg.Peers.StoredByGroup(tenant, namespace) || g.cfg.GroupStores != nil && g.cfg.GroupStores(tenant, namespace)
+}
+
 const (
+	keysInGroup  = "the group stores the keys of this namespace, and this server does not use its replica yet"
 	keysChecking = "this region is asking its peers whether the group stores this namespace"
 	keysEmpty    = "this region may have lost its data, so it does not know whether the group stores this namespace"
 	keysHealing  = "this region is healing, and does not know yet whether the group stores this namespace"
@@ -148,8 +153,10 @@ func (g *Gate) judgeKeys(tenant, namespace uint32) (passes bool, _ error) {
 		return true, errKeys(keysHealing)
 	case f.mayBeWiped() && !f.fenced && !behind:
 		return f.peered, errKeys(keysEmpty)
-	case g.awaitsWitnesses(f) || federated && (behind || unchecked || g.cfg.Peers.StoredByGroup(tenant, namespace)):
+	case g.awaitsWitnesses(f) || federated && (behind || unchecked):
 		return true, errKeys(keysChecking)
+	case g.storedByGroup(tenant, namespace):
+		return true, errKeys(keysInGroup)
 	}
 	return false, nil
 }

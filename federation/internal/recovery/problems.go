@@ -17,7 +17,7 @@ const (
 	dialedSummary = "this region has no peers, but another region connects to it as a peer, so it may have lost its data" + remedy
 	// unprovenSummary is for a region that hosts the group.
 	unprovenSummary = "this region started empty with an identity that is more than a day old, so it may have lost its data, and " +
-		"rejects keys and leases; wait for its former peers or, if it is new, join a federation or run `supercluster region unfence`"
+		"rejects keys and config; wait for its former peers or, if it is new, join a federation or run `supercluster region unfence`"
 	unfenceCommand = "supercluster region unfence"
 	inviteCommand  = "supercluster region peer invite --server PEER"
 

@@ -5,6 +5,7 @@
 // Invariants:
 //
 //   - An installation creates or restores a region once, on one volume. Every other empty volume joins.
+//     If all are lost, servers with federation.host-group decide by themselves whether to found it again.
 //   - A server that has data starts without the Kubernetes API.
 //   - A data directory is moved aside only while the region has a leader, or after it has been backed up.
 //

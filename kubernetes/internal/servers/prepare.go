@@ -59,7 +59,9 @@ func (s *supervisor) prepareEmpty(ctx context.Context) (flags []string, err erro
 	if via := s.anyServer(ctx); via != "" {
 		return nil, s.join(ctx, via)
 	}
-	if err := s.becomeFounder(ctx); err != nil {
+	if err := s.becomeFounder(ctx); errors.Is(err, errExists) && s.config.Federation.HostGroup && !s.isReplica() {
+		return nil, s.prepareRefounding(ctx)
+	} else if err != nil {
 		return nil, err
 	}
 	if len(s.restore) > 0 {

@@ -24,6 +24,8 @@ const (
 	lateTime = 30 * time.Second
 )
 
+var errExists = errors.New("this volume is empty, and the region already exists but has no leader; if most volumes are lost, see " + guide)
+
 // record is what an installation remembers outside its volumes, in the ConfigMap RELEASE-region.
 type record struct {
 	// Founder is the ticket of the only volume that may create the region.
@@ -106,7 +108,7 @@ func (s *supervisor) becomeFounder(ctx context.Context) error {
 	case err != nil:
 		return err
 	case r.Created:
-		return fmt.Errorf("this volume is empty, and the region already exists but has no leader; if most volumes are lost, see %s", guide)
+		return errExists
 	case r.Founder == ticket:
 		return nil
 	case r.Founder != "":

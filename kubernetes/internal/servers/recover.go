@@ -52,6 +52,31 @@ func (s *supervisor) checkLoss(r *record, id *identity) error {
 	return nil
 }
 
+// prepareRefounding lists all voters in the configuration if every volume is empty. The servers then start without --bootstrap,
+// and found the region again once its peers have proved that it existed.
+func (s *supervisor) prepareRefounding(ctx context.Context) error {
+	size, err := s.api.size(ctx, s.release)
+	if err != nil {
+		return err
+	}
+	replicas, err := s.api.size(ctx, s.replicaSet())
+	if err != nil {
+		return err
+	}
+	voters, lost := podNames(s.release, max(size, minVoters)), false
+	_, err = s.editRecord(ctx, func(r *record) {
+		hasData := func(pod string) bool { return !slices.Contains(r.Empty, pod) }
+		if lost = !slices.ContainsFunc(slices.Concat(voters, podNames(s.replicaSet(), replicas)), hasData); lost {
+			r.Abandoned, r.Rebuilder = nil, "" // the new history has the name of the first one
+		}
+	})
+	if err != nil || !lost {
+		return cmp.Or(err, errExists)
+	}
+	s.log.Info("all volumes are empty; the servers will recover the region from its peers")
+	return s.writeConfig(s.file, voters...)
+}
+
 // finishRecovery restores the saved backup, unless another pod has taken over.
 func (s *supervisor) finishRecovery(ctx context.Context) error {
 	r, err := s.editRecord(ctx, func(*record) {})

@@ -107,6 +107,7 @@ func (s *supervisor) tend(ctx context.Context) (abandoned bool) {
 	id, err := s.volume.identity()
 	if id == nil {
 		s.warn("cannot read the volume", err)
+		s.repairRollout(ctx, false) // the server may be waiting for its peers
 		return false
 	}
 	s.warn("cannot clean up the volume", s.volume.markUsed())

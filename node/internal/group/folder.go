@@ -144,6 +144,7 @@ func (h *Host) removeFolders() {
 			if _, peer, _, err := state.FindRegion(r, idOf(e.Name())); err != nil || !peer.Removed {
 				return err
 			}
+			defer h.recall()
 			return os.RemoveAll(string(h.folderOf(e.Name())))
 		})
 		if err != nil {

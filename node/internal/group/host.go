@@ -60,6 +60,8 @@ type Host struct {
 	self string // the ID of this region
 	// replica is nil unless one runs. It may not have caught up yet.
 	replica atomic.Pointer[replica]
+	// remembered has the namespaces that the files of this server list as served by a group.
+	remembered atomic.Pointer[namespaceSet]
 	// founding serializes the creation of groups.
 	founding sync.Mutex
 	space    shortage
@@ -73,7 +75,11 @@ type Host struct {
 }
 
 // New returns a Host. It starts nothing.
-func New(cfg Config) *Host { return &Host{cfg: cfg, self: idText(cfg.Identity.RegionID)} }
+func New(cfg Config) *Host {
+	h := &Host{cfg: cfg, self: idText(cfg.Identity.RegionID)}
+	h.recall()
+	return h
+}
 
 func idText(id [16]byte) string { return hex.EncodeToString(id[:]) }
 

@@ -129,7 +129,9 @@ func (h *Host) run(ctx context.Context, doc *pb.Region, t transport, created int
 	defer stop()
 	watching.Go(func() {
 		defer stop()
+		var written namespaceSet
 		for lifecycle.Sleep(ctx, reviewEvery) && h.chosen().GetId() == doc.GetId() {
+			written = h.remember(doc.GetId(), r, written)
 			// After a restore or a rollback of the machine, the replica may have forgotten votes and entries.
 			fence := h.fence()
 			if fence.Fence == record.FenceClone || fence.FencedAt > created && h.renew(ctx, doc, t, created) {

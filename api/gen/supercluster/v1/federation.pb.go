@@ -5341,8 +5341,12 @@ type PeerList struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Incarnation uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// The system revision at which the list was made.
-	Revision      uint64        `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	Peers         []*ListedPeer `protobuf:"bytes,3,rep,name=peers,proto3" json:"peers,omitempty"`
+	Revision uint64        `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	Peers    []*ListedPeer `protobuf:"bytes,3,rep,name=peers,proto3" json:"peers,omitempty"`
+	// The names of the region's voters, in order. It is founded again only if all of them have lost their data.
+	Voters []string `protobuf:"bytes,4,rep,name=voters,proto3" json:"voters,omitempty"`
+	// Whether `rbac init` has run in the region.
+	AccessControl bool `protobuf:"varint,5,opt,name=access_control,json=accessControl,proto3" json:"access_control,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5396,6 +5400,20 @@ func (x *PeerList) GetPeers() []*ListedPeer {
 		return x.Peers
 	}
 	return nil
+}
+
+func (x *PeerList) GetVoters() []string {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
+func (x *PeerList) GetAccessControl() bool {
+	if x != nil {
+		return x.AccessControl
+	}
+	return false
 }
 
 // ListedPeer is an entry of a PeerList.
@@ -6069,11 +6087,13 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\fJoinResponse\x125\n" +
 	"\x06region\x18\x02 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12\x12\n" +
 	"\x04head\x18\x03 \x01(\fR\x04head\x12/\n" +
-	"\x06roster\x18\x04 \x01(\v2\x17.supercluster.v1.RosterR\x06rosterJ\x04\b\x01\x10\x02\"{\n" +
+	"\x06roster\x18\x04 \x01(\v2\x17.supercluster.v1.RosterR\x06rosterJ\x04\b\x01\x10\x02\"\xba\x01\n" +
 	"\bPeerList\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x121\n" +
-	"\x05peers\x18\x03 \x03(\v2\x1b.supercluster.v1.ListedPeerR\x05peers\"p\n" +
+	"\x05peers\x18\x03 \x03(\v2\x1b.supercluster.v1.ListedPeerR\x05peers\x12\x16\n" +
+	"\x06voters\x18\x04 \x03(\tR\x06voters\x12%\n" +
+	"\x0eaccess_control\x18\x05 \x01(\bR\raccessControl\"p\n" +
 	"\n" +
 	"ListedPeer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +

@@ -27,7 +27,8 @@ func ServerCommand(a *cli.App) *cobra.Command {
 The first start of a node requires --bootstrap. The flag has no effect on a data directory that this node created, so it
 can stay in a unit file. If there are other members, a first start waits until one of them confirms that this node is
 new, and fails if a member already has a record of it: a node that lost its disk must not vote again under its old name.
-Do not keep the flag in the unit of a single-node region, where no other member can confirm this.
+Do not keep the flag in the unit of a single-node region, where no other member can confirm this. With
+federation.host-group, always remove it: a region that has lost all its data then recovers from its peers.
 See docs/operations/running.md for unit files and all cases. To add a node to an existing region, use
 ` + "`supercluster join`" + `.
 
