@@ -92,6 +92,11 @@ func (m *Members) admitToGroup(ctx context.Context, p *parts, d *draft, req *joi
 		return fault.New(fault.Unsupported, "the group is at feature level %d, but this server supports only %d", level, req.Level).
 			WithHint("install the version that the other servers run")
 	}
+	if old := d.Named(req.Node); old != nil && old.Role == roster.Voter {
+		if err := d.CheckSuccessor(req.Node, m.reports(ctx, d.Voters())); err != nil {
+			return err
+		}
+	}
 	if err := d.Enter(req.Node, req.Address, roster.Hash(req.Claim), m.r.cfg.Group.Zones); err != nil {
 		return err
 	}

@@ -53,6 +53,19 @@ func (r *Roster) Enter(name, address, claim string, zones Zones) error {
 	return nil
 }
 
+// CheckSuccessor fails if the group needs the voter of a name. Nodes stop talking to it as soon as its successor has entered,
+// so the others must be able to remove it without its vote.
+func (r *Roster) CheckSuccessor(name string, reports Reports) error {
+	voters := r.Voters()
+	others := slices.DeleteFunc(slices.Clone(voters), func(v Member) bool {
+		return v.Name == name || v.Leaving || !reports[v.Replica].Answers
+	})
+	if len(others) <= len(voters)/2 {
+		return fault.New(fault.Unavailable, "only %d of the %d voters would remain without the present replica of %s", len(others), len(voters), name)
+	}
+	return nil
+}
+
 // SurvivesLoss reports whether the voters for which up is true would still be a majority without any one zone.
 func (r *Roster) SurvivesLoss(up func(Member) bool) bool {
 	voters, total, largest := r.Voters(), 0, 0

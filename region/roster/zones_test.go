@@ -197,3 +197,25 @@ func TestProperty_SpreadSurvivesAnyZone(t *testing.T) {
 		}
 	}
 }
+
+// Two restored regions ask for successors at the same time. The second must wait until the first votes again.
+func TestCheckSuccessor_KeepsAMajority(t *testing.T) {
+	s := newSpread(t, "c", 1, 1, 1)
+	voters := s.Voters()
+	first, second := voters[0].Name, voters[1].Name
+	if err := s.CheckSuccessor(first, s.reports()); err != nil {
+		t.Fatal(err)
+	}
+	s.join(first)
+	if err := s.CheckSuccessor(second, s.reports()); !fault.Is(err, fault.Unavailable) {
+		t.Errorf("while %s is being replaced: %v", first, err)
+	}
+	s.settle()
+	if err := s.CheckSuccessor(second, s.reports()); err != nil {
+		t.Errorf("after %s was replaced: %v", first, err)
+	}
+	s.down[first] = true
+	if err := s.CheckSuccessor(second, s.reports()); !fault.Is(err, fault.Unavailable) {
+		t.Errorf("while %s is down: %v", first, err)
+	}
+}
