@@ -97,7 +97,7 @@ func New(cfg Config) (*API, error) {
 	if cfg.Logins != nil {
 		a.endpoints = append(a.endpoints, acl.Endpoints(acl.Config{Logins: cfg.Logins, Views: cfg.Views, Secrets: cfg.Secrets})...)
 	}
-	intentions := intention.New(intention.Config{Core: cfg.Core, Views: cfg.Views, Follower: cfg.Follower, CA: cfg.Mesh.CA})
+	intentions := intention.New(intention.Config{Core: cfg.Core, Views: cfg.Views, Follower: cfg.Follower, Keys: cfg.Keys, CA: cfg.Mesh.CA})
 	a.endpoints, a.tasks = append(a.endpoints, intentions.Endpoints()...), append(a.tasks, intentions.Run)
 	a.endpoints = append(a.endpoints, agents.Endpoints(agents.Config{Core: cfg.Core, Views: cfg.Views, Datacenter: cfg.RegionName, Servers: cfg.Servers})...)
 	registrar := register.New(register.Config{Core: cfg.Core, Views: cfg.Views, Catalog: cat, Datacenter: cfg.RegionName, Node: cfg.Node, Servers: cfg.Servers})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -94,4 +95,39 @@ func TestSurvival_Consul(t *testing.T) {
 	if got := knownLeader("catalog/nodes"); got != "true" {
 		t.Errorf("the catalog of a region that is cut off has X-Consul-KnownLeader %q", got)
 	}
+}
+
+func TestSurvival_ConsulIntentionsCompareAndSet(t *testing.T) {
+	_, all := startGroupRegions(t, 3)
+	surviveEverywhere(all)
+	entry := func(sources ...string) string {
+		for i, name := range sources {
+			sources[i] = `{"Name":"` + name + `","Action":"deny"}`
+		}
+		return `{"Kind":"service-intentions","Name":"api","Sources":[` + strings.Join(sources, ",") + `]}`
+	}
+	results := make(chan string, len(all))
+	for _, r := range all {
+		go func() {
+			got, _ := r.askConsul(http.MethodPut, "config?cas=0", entry(r.Config.Region, "web"+r.Config.Region))
+			results <- strings.TrimSpace(got)
+		}()
+	}
+	got := []string{<-results, <-results, <-results}
+	if slices.Sort(got); !slices.Equal(got, []string{"200 false", "200 false", "200 true"}) {
+		t.Fatalf("three regions created the entry at once: %q", got)
+	}
+	indexIn := func(r meshRegion) string {
+		var read struct{ ModifyIndex uint64 }
+		importOK(0, json.Unmarshal([]byte(r.wantConsul(http.MethodGet, "config/service-intentions/api", "", "200")[len("200 "):]), &read))
+		return fmt.Sprint(read.ModifyIndex)
+	}
+	one, two := indexIn(all[0]), indexIn(all[1])
+	all[1].wantConsul(http.MethodPut, "config?cas="+two, entry("batch"), "200 true")
+	all[0].wantConsul(http.MethodPut, "config?cas="+one, entry("late"), "200 false")
+	if got := all[0].wantConsul(http.MethodGet, "config/service-intentions/api", "", `"batch"`); strings.Contains(got, "webdc") {
+		t.Errorf("the former sources remain: %s", got)
+	}
+	all[0].wantConsul(http.MethodDelete, "config/service-intentions/api?cas="+indexIn(all[0]), "", "200 true")
+	all[0].wantConsul(http.MethodGet, "config/service-intentions/api", "", "404")
 }

@@ -33,7 +33,7 @@ func (t *Intentions) edit(
 	})
 }
 
-// editHere is edit for records whose home is this region. For others, it returns the plan.
+// editHere is edit for records whose home is this region, or a group that this server hosts. For others, it returns the plan.
 func (t *Intentions) editHere(ctx context.Context, r *endpoint.Request, ns registry.NamespaceKey, build func(*state) (change, error)) (*plan, error) {
 	select {
 	case t.writing <- struct{}{}:
@@ -42,7 +42,8 @@ func (t *Intentions) editHere(ctx context.Context, r *endpoint.Request, ns regis
 		return nil, context.Cause(ctx)
 	}
 	for range maxAttempts {
-		if err := t.cfg.Core.Reads.CatchUp(ctx); err != nil {
+		group, err := t.catchUp(ctx, ns)
+		if err != nil {
 			return nil, err
 		}
 		v, s, _ := t.current(ns)
@@ -60,6 +61,7 @@ func (t *Intentions) editHere(ctx context.Context, r *endpoint.Request, ns regis
 		if err := (rules{r, ns}).allowChange(v, s, c, p); err != nil {
 			return nil, err
 		}
+		p.group = group
 		if here, err := t.admitPlan(r.Caller, v, p); err != nil || !here {
 			return p, err
 		}
@@ -86,11 +88,18 @@ func (t *Intentions) admitPlan(c *core.Caller, v *registry.View, p *plan) (here 
 	var first [16]byte
 	for n, x := range all {
 		home, err := t.cfg.Core.Forwards.HomeOfItem(x)
+		_, inGroup := v.Group(home.Region)
+		home.Here = home.Here || inGroup && p.group != nil
+		if !inGroup {
+			p.group = nil // the namespace is moving
+		}
 		switch {
 		case err != nil:
 			return false, err
 		case n > 0 && home.Region != first:
 			return false, unsupported("its records have different home regions; change them with `supercluster apply`")
+		case p.conditional && !home.Here && inGroup:
+			return false, unsupported("?cas needs a replica of the group; send the request to a server of one of its members")
 		case p.conditional && !home.Here:
 			return false, unsupported("?cas compares the indexes of one region; send the request to the home, region %q", home.Name)
 		}
@@ -102,6 +111,9 @@ func (t *Intentions) admitPlan(c *core.Caller, v *registry.View, p *plan) (here 
 // commit applies a plan in one transaction, unless the intentions have changed since the view.
 func (t *Intentions) commit(ctx context.Context, c *core.Caller, v *registry.View, p *plan) (done bool, err error) {
 	writes := t.cfg.Core.Writes
+	if p.group != nil {
+		writes, v = p.group.core.Writes, p.group.view
+	}
 	op, err := p.operation(v, writes.Of(ctx, c, nil))
 	if err != nil {
 		return false, err
@@ -110,7 +122,13 @@ func (t *Intentions) commit(ctx context.Context, c *core.Caller, v *registry.Vie
 	if err != nil || !res.Txn.Succeeded {
 		return false, err
 	}
-	writes.Settle(ctx, op, res)
+	if p.group != nil {
+		ctx, cancel := context.WithTimeout(ctx, core.SettleTimeout)
+		defer cancel()
+		_ = t.awaitCopy(ctx, p.group, res.Revision) // the write is durable already
+	} else {
+		writes.Settle(ctx, op, res)
+	}
 	return true, nil
 }
 
@@ -132,6 +150,9 @@ func (p *plan) operation(v *registry.View, with registry.Write) (op record.Op, e
 		key, err := registry.ResourceKey(v, r.Ref)
 		if err != nil {
 			return op, err
+		}
+		if p.group != nil {
+			r.revision = r.homeRevision()
 		}
 		op.Txn.Compare = append(op.Txn.Compare, record.Compare{Key: key, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: r.revision})
 	}

@@ -9,6 +9,7 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
+	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
@@ -28,8 +29,9 @@ type Config struct {
 	Core     *core.Core
 	Views    core.Views
 	Follower core.Follower
-	// CA can be nil.
-	CA *meshca.Authority
+	// Keys and CA can be nil.
+	Keys *keyspace.Keys
+	CA   *meshca.Authority
 }
 
 // Intentions serves the intentions of all namespaces.

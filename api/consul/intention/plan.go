@@ -37,6 +37,8 @@ type plan struct {
 	replaced    []stored
 	deletes     []stored
 	conditional bool
+	// group is set if the records are written to this server's replica of the group.
+	group *replica
 }
 
 func (s *state) ref(kind record.Kind, name string) registry.Ref {
@@ -197,8 +199,9 @@ func (p *plan) touchSibling(s *state, c change, caller *core.Caller) {
 		}
 		r := x.records[0]
 		put := registry.ItemOf(record.KindIntention, proto.CloneOf(r.Message))
-		if r.Origin == nil && caller.Principal.Allows(core.About(access.VerbPut, put.Ref)) && policy.NormalizeIntention(proto.CloneOf(r.Message)) == nil {
-			p.puts, p.replaced = append(p.puts, put), append(p.replaced, stored{Ref: put.Ref, revision: r.ModifyRevision})
+		writable := (r.Origin == nil) == (p.group == nil) && caller.Principal.Allows(core.About(access.VerbPut, put.Ref))
+		if writable && policy.NormalizeIntention(proto.CloneOf(r.Message)) == nil {
+			p.puts, p.replaced = append(p.puts, put), append(p.replaced, stored{Ref: put.Ref, revision: r.ModifyRevision, origin: r.Origin})
 			return
 		}
 	}
