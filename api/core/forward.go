@@ -99,6 +99,8 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 		return nil, nil // the region refuses it, unless it is what stands in the way of the home's record
 	case !home.Known:
 		return nil, notHome(&p, home, "that region is not a peer of this region")
+	case c.stays(ctx) && isGroup(f.cfg.Views.View(), home):
+		return nil, notHome(&p, home, "allow forwarding, because a group has no clients of its own")
 	case c.stays(ctx):
 		return nil, notHome(&p, home, "send the request to that region, or allow forwarding")
 	case showsInstances(c.Request) && isGroup(f.cfg.Views.View(), home):

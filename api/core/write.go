@@ -110,8 +110,12 @@ func (w *Writes) outcome(op record.Op, res record.Result) error {
 	if op.Txn != nil && (len(op.Txn.Then) == 1 || len(op.Txn.Then) == 2 && op.Txn.Then[1].Key.Kind == record.KindRollout) {
 		what = strconv.Quote(op.Txn.Then[0].Key.Name)
 	}
+	hint := "send the write to that region; this region only has a copy"
+	if _, inGroup := w.cfg.Views.View().Group(res.Home); inGroup {
+		hint = "allow forwarding, because a group has no clients of its own"
+	}
 	return fault.New(fault.NotHome, "the home of %s is region %q", what, w.cfg.Views.View().HomeOf(&record.Origin{Home: res.Home})).
-		WithHint("send the write to that region; this region only has a copy").WithRevision(res.Revision)
+		WithHint("%s", hint).WithRevision(res.Revision)
 }
 
 // Build makes an operation of a view.

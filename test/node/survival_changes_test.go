@@ -107,7 +107,7 @@ func TestSurvival_BackupCommandsRejectWrongInput(t *testing.T) {
 	_, all := startGroupRegions(t, 4)
 	dc1, dc2, dc4 := all[0], all[1], all[3]
 	out := t.TempDir()
-	dc1.rejects("region unfence --group --yes", "hosts no group")
+	dc1.rejects("region unfence --group --yes", "not a member of the group")
 	dc1.succeeds(enableSurvival)
 	dc1.do("kv put k kept")
 	dc4.rejects("backup create --group --out "+out, "not a member of the group")

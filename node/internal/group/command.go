@@ -52,6 +52,9 @@ func (h *Host) Set(ctx context.Context, req *pb.SetSurvivalRequest, principal st
 		c.resp = &pb.SetSurvivalResponse{Id: id, Progress: &pb.MoveProgress{}}
 		err := c.step(ctx)
 		id, c.resp.Progress.Done = c.resp.GetId(), err == nil
+		if kind := fault.KindOf(err); err != nil && ctx.Err() == nil && (kind == fault.Deadline || kind == fault.OutcomeUnknown) {
+			err = waiting("a step is slow: %v", err) // every step can be repeated
+		}
 		f, ok := fault.As(err)
 		if !ok || f.Kind != fault.Busy {
 			return c.resp, err

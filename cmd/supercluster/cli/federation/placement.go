@@ -213,7 +213,6 @@ resolving NAME, so they work while the other region is down. See docs/guides/sha
 		}
 		if f.Changed("accept-access") {
 			request.Access = shared
-			said += "\nshared access: " + rbac.DescribeLinkAccess(shared)
 		}
 		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_LinkTenant{LinkTenant: request}}
 		return g.run(change, nil, func(ctx context.Context, c *cli.Client) error {
@@ -228,6 +227,9 @@ resolving NAME, so they work while the other region is down. See docs/guides/sha
 			}
 			return a.Print(r, func(t *cli.Table) {
 				t.Note("%s", said)
+				if request.GetAccess() != nil {
+					t.Note("shared access: %s", rbac.DescribeLinkAccess(shared))
+				}
 				t.Notes = append(t.Notes, g.unseen(r.GetWarnings())...)
 			})
 		})
