@@ -110,7 +110,7 @@ func TestSurvival_BackupCommandsRejectWrongInput(t *testing.T) {
 	dc1.rejects("region unfence --group --yes", "not a member of the group")
 	dc1.succeeds(enableSurvival)
 	dc1.do("kv put k kept")
-	dc4.rejects("backup create --group --out "+out, "not a member of the group")
+	dc4.rejects("backup create --group --out "+out, "hosts no group")
 	dc4.rejects("region unfence --group --yes", "not a member of the group")
 	dc1.rejects("region unfence --group --dry-run", "the group is not fenced")
 	dc1.rejects("backup create --group", "--out")
