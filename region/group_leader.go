@@ -81,11 +81,12 @@ func (l *leaderPlacement) step(ctx context.Context) error {
 	for _, m := range voters {
 		report := reports[m.Replica]
 		theirs := l.standingOf(m, report.Zones)
-		if !report.UpToDate || report.LowDisk || theirs.compare(own) <= 0 {
+		// While a region cannot write, one slow report of a voter does not restart the wait for it.
+		if !report.UpToDate && theirs.zones <= own.zones || report.LowDisk || theirs.compare(own) <= 0 {
 			continue
 		}
 		l.better[m.Replica] = cmp.Or(since[m.Replica], now)
-		if now.Sub(l.better[m.Replica]) >= l.patience(own, theirs, now) && theirs.compare(top) > 0 {
+		if report.UpToDate && now.Sub(l.better[m.Replica]) >= l.patience(own, theirs, now) && theirs.compare(top) > 0 {
 			best, top = []roster.Member{m}, theirs
 		}
 	}
