@@ -61,7 +61,7 @@ func (r *Roster) CheckSuccessor(name string, reports Reports) error {
 		return v.Name == name || v.Leaving || !reports[v.Replica].Answers
 	})
 	if len(others) <= len(voters)/2 {
-		return fault.New(fault.Unavailable, "only %d of the %d voters would remain without the present replica of %s", len(others), len(voters), name)
+		return fault.New(fault.Unavailable, "only %d of the %d voters would remain without %s", len(others), len(voters), name)
 	}
 	return nil
 }

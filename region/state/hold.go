@@ -191,7 +191,8 @@ func (m *machine) admitLink(alias uint32, b *record.Link, r *record.Result) (boo
 	err = EachHold(m.kv, func(tenant, namespace uint32, _ uint64) error {
 		ns, _, err := ReadFederated(m.kv, tenant, namespace)
 		if ns != nil && tenant == links[at].Tenant && ns.Home("").Home == alias {
-			refuse(r, record.StatusSurvives, "namespace %q survives the loss of its region or is about to, so its home must stay linked", ns.Namespace)
+			refuse(r, record.StatusSurvives, "namespace %q survives the loss of its region or is about to, so its home must stay linked",
+				ns.Namespace)
 		}
 		return err
 	})

@@ -114,7 +114,8 @@ func TestSurvival_ConsulIntentionsCompareAndSet(t *testing.T) {
 		}()
 	}
 	got := []string{<-results, <-results, <-results}
-	if slices.Sort(got); !slices.Equal(got, []string{"200 false", "200 false", "200 true"}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []string{"200 false", "200 false", "200 true"}) {
 		t.Fatalf("three regions created the entry at once: %q", got)
 	}
 	indexIn := func(r meshRegion) string {

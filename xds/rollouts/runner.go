@@ -133,7 +133,8 @@ func (u *Runner) round(ctx context.Context) map[stepKey]*watched {
 			case queued(r):
 				w.Waiting = fmt.Sprintf("the tenant has %d running rollouts; this rollout starts when one of them finishes", maxActive)
 			case w.Next != nil:
-				if u.store(ctx, w); r.Record.GetStep() == 0 {
+				u.store(ctx, w)
+				if r.Record.GetStep() == 0 {
 					active[r.Policy().Tenant]++
 				}
 			}

@@ -39,7 +39,8 @@ func (u *Runner) status(r *registry.RolloutView) *pb.RolloutStatus {
 	out := storedStatus(r)
 	if r.Running() {
 		w := u.watched(r)
-		if out.Progress = cmp.Or(w.Progress, out.GetProgress()); w.Waiting != "" {
+		out.Progress = cmp.Or(w.Progress, out.GetProgress())
+		if w.Waiting != "" {
 			out.State, out.Reason = pb.RolloutState_ROLLOUT_STATE_WAITING, w.Waiting
 		}
 	}

@@ -29,13 +29,15 @@ func TestPrepare_AllVolumesLost(t *testing.T) {
 			continue
 		}
 		config, err := os.ReadFile(first.file)
-		if w.check(err); strings.Count(string(config), ":8300") != 3 {
+		w.check(err)
+		if strings.Count(string(config), ":8300") != 3 {
 			t.Errorf("the configuration does not list all voters:\n%s", config)
 		}
 		w.expect(w.fill(first, three), "starts") // the new history is not abandoned
 		w.expect(empty("sc-1"), "waits")
 		w.ready = []string{"sc-0"}
-		if _, _ = empty("sc-1").prepare(t.Context()); len(w.commands) == 0 || w.commands[0] != "members add sc-1" {
+		_, _ = empty("sc-1").prepare(t.Context())
+		if len(w.commands) == 0 || w.commands[0] != "members add sc-1" {
 			t.Errorf("an empty pod of a live region ran %q", w.commands)
 		}
 	}

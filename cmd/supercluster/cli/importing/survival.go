@@ -20,7 +20,8 @@ func survivedRegion(ctx context.Context, a *cli.App, c *cli.Client) (string, err
 				return res.GetHeader().GetRegion(), nil
 			}
 		}
-		if req.PageToken = res.GetNextPageToken(); req.GetPageToken() == "" {
+		req.PageToken = res.GetNextPageToken()
+		if req.GetPageToken() == "" {
 			return "", err
 		}
 	}
