@@ -126,7 +126,16 @@ func (s *strike) emptyRegion(ctx context.Context) error {
 			return err
 		}
 		s.hit.rebuilt.Store(true)
-		if err := errors.Join(s.endure(ctx, s.outside(s.hit)), s.hit.StartAll(ctx, "--bootstrap")); err != nil {
+		if err := s.endure(ctx, s.outside(s.hit)); err != nil {
+			return err
+		}
+		var flags []string
+		if s.Duration%2 == 1 { // it was left in the unit files
+			flags = []string{"--bootstrap"}
+		}
+		starting, cancel := context.WithTimeout(ctx, recoverWithin)
+		defer cancel()
+		if err := s.hit.StartAll(starting, flags...); err != nil {
 			return err
 		}
 		return s.reconnect(ctx, s.hit.servers)
