@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,14 +18,19 @@ import (
 // unreachableRounds is how many times each server is tried when none accepts a connection.
 const unreachableRounds = 3
 
+var errStays error = fault.New(fault.Unavailable, "this call cannot fail over to another region")
+
 // Invoke implements grpc.ClientConnInterface. It retries on the next server if the call was not
 // executed or its outcome is unknown. It returns [ErrSealed] as soon as every server is either sealed
 // or unreachable.
 func (c *Client) Invoke(ctx context.Context, method string, request, reply any, opts ...grpc.CallOption) error {
 	u := unary{method: method, request: request, reply: reply, opts: opts, federated: failover.Allows(method, false)}
+	u.detour = c.detourOf(method, request)
 	at, err := c.invoke(ctx, &u)
 	if at >= 0 && u.federated {
 		c.announce(at)
+	} else if at >= 0 && u.detour != nil {
+		u.detour.announce(at)
 	}
 	return err
 }
@@ -40,15 +46,19 @@ func (c *Client) invoke(ctx context.Context, u *unary) (int, error) {
 	}
 	backoff, start, report := retry.Backoff{}, time.Now(), c.config.OnRetry
 	var failed attempts
-	for at, failures := c.first(u.federated), 1; ; failures++ {
-		err := c.attempt(ctx, at, u)
+	for next, failures := c.first(u.federated), 1; ; failures++ {
+		at, err := c.route(ctx, next, u)
 		if err == nil {
 			c.accepted.Store(true)
-			c.answered(at, u.federated)
+			if at == next {
+				c.answered(at, u.federated)
+			}
 			return at, nil
 		}
-		if failures == 1 && !u.federated && c.regions.several() {
-			failed.refusal = fault.New(fault.Unavailable, "this call cannot fail over to another region")
+		if at != next {
+			failed.refusal = nil
+		} else if failures == 1 && !u.federated && c.regions.several() && !u.detour.survives() {
+			failed.refusal = errStays
 		}
 		if err = failed.record(err); failed.unknown != nil && c.regions.active {
 			ctx = forwardWithoutAsking(ctx)
@@ -56,10 +66,18 @@ func (c *Client) invoke(ctx context.Context, u *unary) (int, error) {
 		if failed.sealed.err != nil && failed.sealed.streak >= len(c.conns) {
 			return -1, failed.final(failed.sealed.err)
 		}
-		if ctx.Err() != nil || !c.shouldRetry(err, failures) {
+		// Before a pause or the end, find out whether another member of a group can take the call.
+		elsewhere := Temporary(err) && (at != next || failures%len(c.conns) == 0) && u.detour.await(ctx) && u.detour.server() != at
+		if errors.Is(failed.refusal, errStays) && u.detour.survives() {
+			failed.refusal = nil
+		}
+		if ctx.Err() != nil || !elsewhere && !c.shouldRetry(err, failures) {
 			return c.conclude(at, u, &failed, err)
 		}
-		if at = c.after(at, u.federated); failures%len(c.conns) != 0 {
+		if at == next {
+			next = c.after(at, u.federated)
+		}
+		if elsewhere && failures <= len(c.conns) || failures%len(c.conns) != 0 {
 			continue // pause only after all servers have failed
 		}
 		if u.patient = true; !retry.Sleep(ctx, retry.Jitter(backoff.Next())) {
@@ -76,6 +94,9 @@ func (c *Client) invoke(ctx context.Context, u *unary) (int, error) {
 func (c *Client) conclude(at int, u *unary, failed *attempts, err error) (int, error) {
 	if e, ok := fault.As(err); !ok || !fromServer(e) || Temporary(err) {
 		return -1, failed.final(err)
+	}
+	if u.detour != nil && c.regions.of(at) != "" { // all members of a group know the same request IDs
+		return at, failed.final(err)
 	}
 	if c.answered(at, u.federated); failed.unknown != nil && c.regions.of(at) != "" {
 		return at, failed.unknown // another region may not know the request ID

@@ -43,7 +43,8 @@ const (
 type Config struct {
 	// Servers are the gRPC addresses (host:port) of the servers, in the order in which they are tried.
 	// The region of the first is the client's own. Servers of other regions get only lookups and calls
-	// about federated records, while the own region is down. An address can name its region, as in
+	// about federated records, while the own region is down. They also get the keys, leases and locks of a
+	// namespace that survives the loss of its region. An address can name its region, as in
 	// "dc1=10.0.0.1:8502". See docs/guides/client-failover.md.
 	Servers []string
 	// TLS enables TLS. If it is nil, connections are not encrypted.
@@ -124,6 +125,7 @@ type Client struct {
 	flagSets      sync.Map // of *FlagSet, by prefix
 	registrations sync.Map // with *Registration as the key
 	leases        sync.Map // with *Lease as the key
+	detours       sync.Map // of *detour, by namespace
 	closing       sync.Once
 }
 

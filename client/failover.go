@@ -143,8 +143,26 @@ type unary struct {
 	request, reply any
 	opts           []grpc.CallOption
 	federated      bool
+	// detour is set for a call that another member of a group may serve.
+	detour *detour
 	// patient is set once every server has been tried. The call then waits for a server that seems to hang.
 	patient bool
+}
+
+// route makes one attempt, and returns its server. That is next, unless the call takes a detour.
+func (c *Client) route(ctx context.Context, next int, u *unary) (int, error) {
+	if u.detour == nil {
+		return next, c.attempt(ctx, next, u)
+	}
+	w, write := u.request.(interface{ GetOptions() *pb.WriteOptions })
+	repeatable := !write || w.GetOptions().GetRequestId() != "" || u.method == pb.LockService_AcquireLock_FullMethodName
+	ctx, at, stop := u.detour.begin(ctx, next, repeatable)
+	defer stop()
+	err := c.attempt(ctx, at, u)
+	if Temporary(err) {
+		u.detour.survey(true)
+	}
+	return at, err
 }
 
 // attempt sends a call to one server.
@@ -173,7 +191,7 @@ func (c *Client) attempt(ctx context.Context, at int, u *unary) error {
 	switch err := invoke(ctx, u.method, u.request, u.reply, opts...); {
 	case err == nil:
 		return nil
-	case !errors.Is(context.Cause(ctx), errHung):
+	case !errors.Is(context.Cause(ctx), errHung) && !errors.Is(context.Cause(ctx), errRerouted):
 		return c.convert(at, err, write)
 	case write:
 		return fault.New(fault.OutcomeUnknown, "%s stopped responding, so the write may have been applied", c.config.Servers[at])

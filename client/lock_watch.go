@@ -51,10 +51,11 @@ func (c *Client) watchLock(ctx context.Context, name string, handle func(*pb.Loc
 	at, received := c.index(), false
 	timer := time.AfterFunc(maxPatience, func() { cancel(errStreamUsed) })
 	defer timer.Stop()
-	s, err := c.open(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.LockService_WatchLock_FullMethodName, false)
+	request := &pb.WatchLockRequest{Tenant: c.config.Tenant, Namespace: c.config.Namespace, Name: name}
+	s, err := c.openFor(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.LockService_WatchLock_FullMethodName, request)
 	if err == nil {
 		at = s.at
-		err = cmp.Or(s.SendMsg(&pb.WatchLockRequest{Tenant: c.config.Tenant, Namespace: c.config.Namespace, Name: name}), s.CloseSend())
+		err = cmp.Or(s.SendMsg(request), s.CloseSend())
 		for r := new(pb.WatchLockResponse); err == nil; r = new(pb.WatchLockResponse) {
 			if err = s.RecvMsg(r); err != nil {
 				break

@@ -125,6 +125,13 @@ func (r *regions) foreign(at int) bool {
 // skips requires r.mu. The first server is always tried, so that it can explain a wrong region name.
 func (r *regions) skips(at int) bool { return at > 0 && r.servers[at].verdict == failover.Other }
 
+// name returns the name of the client's region, or the empty string if it is not known.
+func (r *regions) name() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.own
+}
+
 // several reports whether a server is known to be in another region.
 func (r *regions) several() bool {
 	r.mu.Lock()

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -25,6 +27,10 @@ const leaderCheckInterval, leaderCheckTimeout = 2 * time.Second, 2 * time.Second
 // NewStream implements grpc.ClientConnInterface. It tries each server once, starting with the
 // current one. The stream itself returns plain gRPC errors: see [Client.StreamError].
 func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	if failover.InGroup(method) && c.regions.maySpan() {
+		open := func(request any) (*stream, error) { return c.openFor(ctx, desc, method, request, opts...) }
+		return &lateStream{ClientStream: unopened{ctx}, open: open}, nil
+	}
 	s, err := c.open(ctx, desc, method, failover.Allows(method, false), opts...)
 	if err != nil {
 		return nil, err
@@ -45,6 +51,9 @@ type stream struct {
 	token string
 	// introduced is true until the server has said whether it is in the client's region.
 	introduced bool
+	// detour is set for a stream that another member of a group may serve. It can cancel attempt.
+	detour  *detour
+	attempt context.Context
 }
 
 func (c *Client) open(ctx context.Context, desc *grpc.StreamDesc, method string, federated bool, opts ...grpc.CallOption) (*stream, error) {
@@ -68,7 +77,10 @@ func (c *Client) open(ctx context.Context, desc *grpc.StreamDesc, method string,
 
 // RecvMsg implements grpc.ClientStream.
 func (s *stream) RecvMsg(m any) error {
-	err := s.ClientStream.RecvMsg(m)
+	err := rerouted(s.attempt, s.ClientStream.RecvMsg(m))
+	if s.detour != nil && status.Code(err) == codes.Unavailable {
+		s.detour.survey(true)
+	}
 	if err == nil && !s.client.accepted.Load() {
 		s.client.accepted.Store(true)
 	}

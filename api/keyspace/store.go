@@ -48,6 +48,23 @@ func (k *Keys) route(s *Space) {
 // InGroup reports whether the keys are in the group's store, even if this node cannot use that now.
 func (s Space) InGroup() bool { return s.keys != s.host || s.unrouted != nil }
 
+// OnlyInGroup returns a Space that fails with refusal instead of using the region's own store.
+func (s Space) OnlyInGroup(refusal error) Space {
+	if !s.InGroup() {
+		s.unrouted = refusal
+	}
+	return s
+}
+
+// CatchUp waits until the store of a namespace has applied every acknowledged write on this node.
+func (k *Keys) CatchUp(ctx context.Context, ns registry.NamespaceKey) error {
+	store, err := k.Space(nil, ns.Tenant, ns.Namespace).Store()
+	if err != nil {
+		return err
+	}
+	return store.cfg.Core.Reads.CatchUp(ctx)
+}
+
 // Store returns the keys of the store that has the namespace. Revisions, numeric IDs and the leader are those of that store.
 // It authorizes nothing.
 func (s Space) Store() (*Keys, error) {

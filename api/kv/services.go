@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/keyspace"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/failover"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -56,7 +57,12 @@ type scoped interface {
 }
 
 func (p Parts) space(ctx context.Context, req scoped) keyspace.Space {
-	return p.Keys.Space(core.CallFrom(ctx).Caller, req.GetTenant(), req.GetNamespace())
+	call := core.CallFrom(ctx)
+	space := p.Keys.Space(call.Caller, req.GetTenant(), req.GetNamespace())
+	if call.Visitor != nil { // the namespace may have left its group since the call was admitted
+		return space.OnlyInGroup(failover.Refuse(call.Visitor.Region, "this call cannot fail over to another region"))
+	}
+	return space
 }
 
 // coreOf returns the core of a namespace's store, to which its revisions and session tokens belong. If that store is

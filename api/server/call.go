@@ -129,17 +129,12 @@ func wishOf(ctx context.Context) core.Wish {
 	}
 }
 
-// failoverHeader is failover.Header as a key of an http.Header.
-var failoverHeader = http.CanonicalHeaderKey(failover.Header)
+// The headers of package failover as keys of an http.Header.
+var failoverHeader, namespaceHeader = http.CanonicalHeaderKey(failover.Header), http.CanonicalHeaderKey(failover.NamespaceHeader)
 
 // beginVisit tells a client whether this is its region, if it asks, and rejects a method that it may not call here.
 func (c *call) beginVisit(ctx context.Context, guard *visitor.Guard) (err error) {
-	var header []string
-	if c.http == nil {
-		header = metadata.ValueFromIncomingContext(ctx, failover.Header)
-	} else if c.http.response != nil {
-		header = c.http.header[failoverHeader]
-	}
+	header := c.requestHeader(ctx, failover.Header, failoverHeader)
 	if len(header) == 0 || c.row.discovery { // package xds admits the proxies of other regions
 		return nil
 	}
@@ -147,12 +142,34 @@ func (c *call) beginVisit(ctx context.Context, guard *visitor.Guard) (err error)
 	if c.visit, err = guard.Begin(header[0], revisions, &c.Principal); err != nil {
 		return err
 	}
-	if c.shared.Visitor = c.visit.Visitor; c.http != nil {
-		c.http.response.Set(failoverHeader, c.visit.Verdict)
-	} else {
-		_ = grpc.SetTrailer(ctx, metadata.Pairs(failover.Header, c.visit.Verdict)) // fails only if the client has left
+	c.shared.Visitor = c.visit.Visitor
+	c.tell(ctx, failover.Header, c.visit.Verdict)
+	if asked := c.requestHeader(ctx, failover.NamespaceHeader, namespaceHeader); len(asked) > 0 {
+		if state := c.visit.GroupState(ctx, asked[0]); state != "" {
+			c.tell(ctx, failover.GroupHeader, state)
+		}
 	}
 	return c.visit.CheckMethod(c.row.fullName)
+}
+
+// requestHeader returns a header of a call to the native API, which has one key in gRPC and another in HTTP.
+func (c *call) requestHeader(ctx context.Context, key, httpKey string) []string {
+	if c.http == nil {
+		return metadata.ValueFromIncomingContext(ctx, key)
+	}
+	if c.http.response == nil {
+		return nil
+	}
+	return c.http.header[httpKey]
+}
+
+// tell sets a header of an HTTP response, or a trailer of a gRPC call.
+func (c *call) tell(ctx context.Context, key, value string) {
+	if c.http != nil {
+		c.http.response.Set(key, value)
+	} else {
+		_ = grpc.SetTrailer(ctx, metadata.Pairs(key, value)) // fails only if the client has left
+	}
 }
 
 // startSpan starts the span of a call when traces are on, as a child of the caller's.

@@ -299,6 +299,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	store, _ := cfg.Region.(keyspace.Region)
 	s.keys = keyspace.New(keyspace.Config{Core: s.core, Region: store, Stopping: s.stopping, Group: cfg.Group})
+	s.visitors.GroupOf, s.visitors.CatchUp = s.core.Reads.GroupOf, s.keys.CatchUp
 	if err := s.keys.Measure(cfg.Meter); err != nil {
 		return err
 	}

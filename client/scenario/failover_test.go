@@ -58,7 +58,7 @@ func startSingle(t *testing.T, binary, name string) *region {
 	must(t, os.WriteFile(n.config, []byte(encode(object{
 		"region": name, "node": n.name, "data-dir": r.path("data"), "members": object{n.name: listen["raft"]}, "listen": listen,
 		"tls":       object{"cert": r.path("node.pem"), "key": r.path("node.key"), "client-ca": r.path("ca.pem")},
-		"operators": []string{"ops"}, "identity": object{"dir": r.path("identity")},
+		"operators": []string{"ops"}, "identity": object{"dir": r.path("identity")}, "federation": object{"host-group": true},
 	})), 0o600))
 	r.start(t, n, "--bootstrap")
 	r.tls = &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{operator}, MinVersion: tls.VersionTLS13}

@@ -1,15 +1,18 @@
-// Package visitor limits a client that has failed over from another region to federated records.
+// Package visitor limits a client that has failed over from another region to federated records,
+// and to the keys of a group that both regions are members of.
 // The client asks for these limits with a header. They prevent mistakes, and grant no access.
 //
 // A Guard is safe for concurrent use. A Visit belongs to one call.
 package visitor
 
 import (
+	"context"
 	"net"
 	"slices"
 	"strings"
 
 	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/failover"
@@ -27,6 +30,10 @@ type Guard struct {
 	Vacated func() []string
 	// Peers is nil if the region cannot federate.
 	Peers *adoption.Adopter
+	// GroupOf returns the group that is the home of a namespace. If it is nil, no keys fail over.
+	GroupOf func(tenant, namespace uint32) (*pb.Group, bool)
+	// CatchUp waits until this server has every acknowledged write to the keys of a namespace.
+	CatchUp func(context.Context, registry.NamespaceKey) error
 }
 
 // Visit is a call that has failover.Header.
@@ -39,6 +46,8 @@ type Visit struct {
 	guard     *Guard
 	principal *access.Principal
 	revisions bool
+	// keys is set for a call about keys, leases or locks.
+	keys bool
 }
 
 // Begin classifies a call by its headers. The principal is anonymous if authentication has failed.

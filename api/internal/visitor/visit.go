@@ -26,7 +26,10 @@ func (v *Visit) regional(what string) error {
 
 // CheckMethod rejects a method that never fails over.
 func (v *Visit) CheckMethod(method string) error {
-	if v.foreign() && !failover.Allows(method, v.revisions) {
+	if !v.foreign() {
+		return nil
+	}
+	if v.keys = failover.InGroup(method); !v.keys && !failover.Allows(method, v.revisions) {
 		return v.regional("this call")
 	}
 	return nil
@@ -37,6 +40,9 @@ func (v *Visit) CheckMethod(method string) error {
 func (v *Visit) CheckRequest(request any) error {
 	if !v.foreign() {
 		return nil
+	}
+	if v.keys {
+		return v.checkKeys(request)
 	}
 	if r, ok := request.(interface{ GetAllNamespaces() bool }); ok && r.GetAllNamespaces() {
 		return v.regional("a request for all namespaces")
@@ -51,13 +57,17 @@ func (v *Visit) CheckRequest(request any) error {
 		}
 		setString(request, "page_token", token)
 	}
+	v.adaptSeen(request)
+	return v.checkScope(request)
+}
+
+func (v *Visit) adaptSeen(request any) {
 	if r, ok := request.(interface{ GetOptions() *pb.WriteOptions }); ok && r.GetOptions().GetSeenRevision() != 0 {
 		// The revision is one of the client's region. Unless the request ID is new, it can have any age.
 		if r.GetOptions().SeenRevision = core.SeenLongAgo; v.revisions {
 			r.GetOptions().SeenRevision = 0
 		}
 	}
-	return v.checkScope(request)
 }
 
 func (v *Visit) checkScope(request any) error {
@@ -108,12 +118,18 @@ func (v *Visit) checkNamespace(ns registry.NamespaceKey) error {
 
 // reaches reports whether the caller may use any federated record in a namespace.
 func (v *Visit) reaches(ns registry.NamespaceKey) bool {
-	for _, kind := range append(record.PlacedKinds(), record.KindInstance) {
+	return allowsAny(v.principal, ns, append(record.PlacedKinds(), record.KindInstance)...)
+}
+
+func allowsAny[K access.Thing](p *access.Principal, ns registry.NamespaceKey, kinds ...K) bool {
+	for _, kind := range kinds {
 		for _, verb := range []access.Verb{
 			access.VerbGet, access.VerbList, access.VerbWatch, access.VerbDiscover, access.VerbCreate, access.VerbPut, access.VerbDelete,
+			access.VerbHeartbeat,
 		} {
 			r := core.On(verb, kind, ns.Tenant, ns.Namespace, "")
-			if r.Match = access.MatchAny; v.principal.Allows(r) {
+			r.Match = access.MatchAny
+			if p.Allows(r) {
 				return true
 			}
 		}
@@ -136,7 +152,7 @@ func (v *Visit) pageMark() string { return v.guard.Region + "~" }
 
 // MarkResponse binds the page token of a response to this region.
 func (v *Visit) MarkResponse(response any) {
-	if !v.foreign() {
+	if !v.foreign() || v.keys {
 		return
 	}
 	if r, ok := response.(interface{ GetNextPageToken() string }); ok && r.GetNextPageToken() != "" {

@@ -14,6 +14,18 @@ const (
 	Header = "x-failover"
 	// RevisionsHeader is set by a client that keeps the revisions of this call apart by region itself.
 	RevisionsHeader = "x-failover-revisions"
+	// NamespaceHeader asks whether a server has the same keys in TENANT/NAMESPACE as the client's region.
+	NamespaceHeader = "x-failover-namespace"
+	// GroupHeader is in the response if it has, because both regions are members of the namespace's group.
+	GroupHeader = "x-failover-group"
+)
+
+// The values of GroupHeader.
+const (
+	// Serving means that the server has just reached the leader of the group.
+	Serving = "serving"
+	// Waiting means that it has not.
+	Waiting = "waiting"
 )
 
 // The first word of Header in a request.
@@ -60,6 +72,22 @@ func Allows(method string, revisions bool) bool {
 	default:
 		return false
 	}
+}
+
+// InGroup reports whether another member of a group may serve a method, for a namespace that the group stores.
+func InGroup(method string) bool {
+	switch method[:strings.LastIndexByte(method, '/')+1] {
+	case "/supercluster.v1.KVService/", "/supercluster.v1.LeaseService/", "/supercluster.v1.LockService/":
+		return method != pb.KVService_AdvanceRevision_FullMethodName // it can refer to the region
+	default:
+		return false
+	}
+}
+
+// Scoped is a request for one namespace.
+type Scoped interface {
+	GetTenant() string
+	GetNamespace() string
 }
 
 // Split separates an entry of a server list, [REGION=]ADDRESS.
