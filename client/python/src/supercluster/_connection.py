@@ -88,6 +88,7 @@ class Connection:
         self._socket: socket.socket | None = None
         self._response: http.client.HTTPResponse | None = None
         self._token = ""
+        self._headers: dict[str, str] = {}
 
     @property
     def reusable(self) -> bool:
@@ -102,6 +103,17 @@ class Connection:
             self._socket = self._http.sock = sock
         return sock
 
+    def ask(self, namespace: str, token: str, timeout: float) -> str | None:
+        """Return what the server says about the group of a namespace, or None if it does not."""
+        # A server that is known to be in the own region gets no introduction otherwise.
+        self._headers = {_FAILOVER: "first", f"{_FAILOVER}-namespace": namespace}
+        path = "/api/v1/tenants?page_size=1&read.consistency=CONSISTENCY_LOCAL"
+        with contextlib.suppress(SuperClusterError, *FAILURES):  # An error has the answer too.
+            self.send("GET", path, None, token, timeout)
+        if self._response and " " in self._response.getheader(_FAILOVER, ""):
+            return self._response.getheader(f"{_FAILOVER}-group", "")
+        return None
+
     def send(self, method: str, path: str, body: bytes | None, token: str, timeout: float) -> None:
         """Send a request and wait for a successful status. Redirects are errors."""
         end_if_inherited()
@@ -110,6 +122,7 @@ class Connection:
             raise ConnectionAbortedError("the request was canceled")
         sock.settimeout(timeout)
         headers = {"Content-Type": "application/json", "User-Agent": "supercluster-python"}
+        headers.update(self._headers)
         if token:
             headers["Authorization"] = f"Bearer {token}"
         if self._regions and (region := self._regions.header(self.server)):

@@ -73,7 +73,8 @@ class LockWatch:
         """Return the holders, possibly repeated, until ``stop`` or an error that is permanent."""
         transport, failures = self._transport, 0
         while not transport.closed:
-            index, start, received = transport.first(False), time.monotonic(), False
+            index = transport.detour.choose(transport.first(False), transport.ask)
+            start, received = time.monotonic(), False
             connection = self._connection = transport.connect(transport.servers[index])
             try:
                 if self._stopped.is_set():
@@ -91,6 +92,7 @@ class LockWatch:
                     raise error from error.__cause__
                 if not (received and isinstance(cause, TimeoutError)):
                     transport.leave(index)
+                    transport.detour.survey(transport.ask)
             finally:
                 transport.release(connection)
             failures = 0 if time.monotonic() - start > 1 else failures + 1

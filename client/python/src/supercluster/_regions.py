@@ -71,6 +71,10 @@ class Regions:
         """Whether a server is known to be in another region."""
         return "other" in self._verdicts.copy().values()
 
+    def may_span(self) -> bool:
+        """Whether the client's region is known, and a server can be in another one."""
+        return bool(self._own) and any(self._verdicts.get(s) != "own" for s in self.servers[1:])
+
     def foreign(self, index: int) -> bool:
         return self._verdicts.get(self.servers[index], "own") != "own"
 

@@ -53,6 +53,7 @@ class Session:
         self.flag_sets: dict[str, Flags] = {}
         self._transport = transport
         self._scope = scope
+        transport.namespace = f"{scope['tenant']}/{scope['namespace']}"
         self._registrations: set[Registration] = set()
         # Handles and heartbeats outlive the Client object, and still need the fork and exit hooks.
         callbacks.owner = self

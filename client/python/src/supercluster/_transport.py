@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 from ._background import Thread
 from ._connection import FAILURES, Connection, HandshakeError, Server
 from ._credentials import TLS
+from ._detour import SURVEY_TIMEOUT, Detour, about_keys
 from ._regions import Regions, may_fail_over
 from .errors import (
     ClosedError,
@@ -92,6 +93,9 @@ class Transport:
         """The index of the server that is tried first."""
         self.writes = 0
         """The number of successful writes."""
+        self.namespace = "default/default"
+        """The tenant and namespace of the keys, leases and locks."""
+        self.detour = Detour(self.regions)
         self._token = token
         self._tls = tls
         self._closed = threading.Event()
@@ -140,6 +144,16 @@ class Transport:
                 self.release(connection)
         self._probing.release()
         return self.regions.away is not None and self._probing.acquire(blocking=False)
+
+    def ask(self, index: int) -> str | None:
+        """Ask a server whether it has the keys of the namespace. It gets only the name."""
+        connection = self.connect(self.servers[index])
+        try:
+            return connection.ask(self.namespace, self.token(), SURVEY_TIMEOUT)
+        except SuperClusterError:  # There is no token, which the call itself reports.
+            return None
+        finally:
+            self.release(connection)
 
     def token(self) -> str:
         return self._token() if self._token else ""
@@ -192,10 +206,11 @@ class Transport:
         unknown: SuperClusterError | None = None
         sealed: SealedError | None = None
         recovering, refusal, federated = False, "", may_fail_over(path)
-        index, failures, handshakes, slow = self.first(federated), 0, 0, 0
-        connection = None
+        turn, failures, handshakes, slow = self.first(federated), 0, 0, 0
+        connection, keys = None, about_keys(path)
         while not self._closed.is_set():
             token = self.token()
+            index = self.detour.choose(turn, self.ask) if keys else turn
             server = self.servers[index]
             connection = self.connect(server) if connection else self._pooled(server)
             reused, answered = connection.used, False
@@ -207,8 +222,10 @@ class Transport:
             try:
                 connection.send(method, path, data, token, max(limit, 0.01))
                 result = read(connection)
-                answered, self.current = True, index
-                self.answered(index, federated)
+                answered = True
+                if index == turn:
+                    self.current = index
+                    self.answered(index, federated)
                 self.writes += bool(request_id)
                 return result
             except (SuperClusterError, *FAILURES) as cause:
@@ -229,11 +246,13 @@ class Transport:
             else:
                 recovering |= not lost and error.retryable and error is not sealed
             if not (error.retryable or (isinstance(error, HandshakeError) and handshakes < count)):
-                if self.regions.foreign(index):
+                if self.regions.foreign(index) and not keys:
                     self.answered(index, federated)
                     error = unknown or error  # Another region may not know the request ID.
                 break
-            self.current = index = self.regions.after(index, federated)
+            self.current = turn = self.regions.after(turn, federated)
+            if keys:
+                self.detour.survey(self.ask, min(SURVEY_TIMEOUT, deadline - time.monotonic()))
             if failures % count == 0:
                 # A server stays sealed until an operator acts, so only the others are waited for.
                 if (sealed and not recovering) or last_round():
@@ -251,7 +270,7 @@ class Transport:
             error = sealed
         if unknown and error.kind not in _CONCLUSIVE:
             error = unknown
-        if not (refusal or federated) and self.regions.several():
+        if not (refusal or federated or (keys and self.detour.survives)) and self.regions.several():
             refusal = "this call cannot fail over to another region"
         if error.kind in ("unavailable", "outcome-unknown") and refusal not in error.message:
             error.message += f"; {refusal}"
