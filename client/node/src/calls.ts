@@ -1,7 +1,8 @@
 // Calls that try one server after another until their timeout.
 import { randomUUID } from "node:crypto";
-import { abortError, backoffMs, onAbort, pause } from "./abort.js";
+import { abortError, abortable, backoffMs, onAbort, pause } from "./abort.js";
 import { checkDuration } from "./arguments.js";
+import { aboutKeys } from "./detour.js";
 import { SuperClusterError, toError } from "./errors.js";
 import { parseQuietly, type PlainObject } from "./json.js";
 import { asObject } from "./protocol.js";
@@ -99,7 +100,9 @@ export class Calls {
     const { transport } = this;
     const count = transport.servers.length;
     const federated = mayFailOver(call.path);
-    let index = transport.first(federated);
+    const detour = aboutKeys(call.path) ? transport.detour : undefined;
+    let turn = transport.first(federated);
+    let index = turn;
     let regional = !federated && transport.regions.several() ? "this call cannot fail over to another region" : "";
     let last: SuperClusterError | undefined;
     let sealed: SuperClusterError | undefined;
@@ -107,7 +110,8 @@ export class Calls {
     let uncertain = false;
     let handshakeFailures = 0;
     let slow = 0;
-    for (let failures = 0; !signal.aborted; index = transport.next(index, federated)) {
+    for (let failures = 0; !signal.aborted; turn = transport.next(turn, federated)) {
+      index = detour?.choose(turn) ?? turn;
       const round = Math.floor(failures / count);
       let sent = false;
       // A server that hangs must leave time for the others.
@@ -119,6 +123,7 @@ export class Calls {
       const started = performance.now();
       try {
         const result = await this.#attempt(call, index, { signal, responseMs, silenceMs, onSent: () => (sent = true) });
+        if (index !== turn) return result;
         transport.preferred = index;
         transport.answered(index, federated);
         return result;
@@ -131,12 +136,13 @@ export class Calls {
         if (error.kind === "sealed") sealed = error;
         else if (error.kind === "unavailable" && error.field === "servers") regional = error.message;
         else recovering ||= isRefusal(error);
-        if (!error.retryable && transport.regions.foreign(index)) transport.answered(index, federated);
+        if (!error.retryable && !detour && transport.regions.foreign(index)) transport.answered(index, federated);
         // TLS can be misconfigured on only some of the servers.
         const handshake = error.kind === "unauthenticated" && !isRefusal(error);
         handshakeFailures = handshake ? handshakeFailures + 1 : 0;
         if (!error.retryable && !(handshake && handshakeFailures < count)) break;
       }
+      if (detour) await abortable(detour.survey(), signal).catch(() => {});
       if (++failures % count > 0) continue;
       // A server stays sealed until an operator acts, so only the others are waited for.
       if (sealed && !recovering) break;
@@ -148,9 +154,10 @@ export class Calls {
     if (sealed && last?.retryable) last = sealed;
     const reason = signal.aborted ? abortError(signal) : undefined;
     const error = (reason?.kind === "deadline" ? (last ?? reason) : (reason ?? last)) as SuperClusterError;
+    if (detour?.survives) regional = "";
     if (error.kind === "unavailable" && !error.message.includes(regional)) error.message += `; ${regional}`;
-    // Another region may not know the request ID.
-    const conclusive = CONCLUSIVE.has(error.kind) && !transport.regions.foreign(index);
+    // Another region may not know the request ID, unless it is a member of the same group.
+    const conclusive = CONCLUSIVE.has(error.kind) && (detour !== undefined || !transport.regions.foreign(index));
     if (!call.requestId || !uncertain || conclusive) throw error;
     throw new SuperClusterError("outcome-unknown", `the write may have been applied: ${error.message}`, {
       hint: "repeat the write with the same requestId, or read the record",

@@ -94,6 +94,7 @@ export class Client {
       namespace: checkString("namespace", namespace, 1, 63),
     };
     const transport = new Transport(servers, options.tls, tokenSource(options.token, options.tokenFile));
+    transport.namespace = `${scope.tenant}/${scope.namespace}`;
     this.#report = reporter(onError);
     this.#calls = new Calls(transport, scope, checkDuration("timeoutMs", timeoutMs), this.#closed.signal);
     this.#leases = new Leases(this.#calls, this.#report);

@@ -48,7 +48,8 @@ export async function followLock(
 ): Promise<never> {
   const path = `/api/v1/lock-watch?${new URLSearchParams({ ...scope, name })}`;
   for (let failures = 0; !signal.aborted;) {
-    const [index, start, lines] = [transport.first(false), performance.now(), new LineSplitter(MAX_LINE_BYTES)];
+    const index = transport.detour.choose(transport.first(false));
+    const [start, lines] = [performance.now(), new LineSplitter(MAX_LINE_BYTES)];
     let received = 0;
     const onResponse = (token: string | undefined) => (chunk: Buffer) => {
       for (const line of lines.push(chunk)) {
@@ -66,7 +67,10 @@ export async function followLock(
       const error = toError(thrown, "unavailable", "cannot watch the lock");
       // The token may have been replaced since the stream was opened.
       if (!received && !isTemporary(error) && error.kind !== "exhausted") throw error;
-      if (!received || performance.now() - received < SILENCE_MS * 0.9) transport.next(index, false);
+      if (!received || performance.now() - received < SILENCE_MS * 0.9) {
+        transport.next(index, false);
+        await transport.detour.survey();
+      }
     }
     failures = performance.now() - start > 1000 ? 0 : failures + 1;
     if (failures > 0) await pause(Math.min(backoffMs(failures - 1), 1000), signal);

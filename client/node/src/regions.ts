@@ -59,6 +59,11 @@ export class Regions {
     return this.#verdicts.includes("other");
   }
 
+  /** Whether the client's region is known, and a server can be in another one. */
+  maySpan(): boolean {
+    return Boolean(this.#own) && this.#verdicts.slice(1).some((verdict) => verdict !== "own");
+  }
+
   foreign(index: number): boolean {
     return (this.#verdicts[index] ?? "own") !== "own";
   }

@@ -5,6 +5,7 @@ import type { Duplex } from "node:stream";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { abortError, abortable, onAbort, pause } from "./abort.js";
 import { isLoopback, secureContext, type TlsOptions } from "./credentials.js";
+import { Detour, GROUP_HEADER, NAMESPACE_HEADER } from "./detour.js";
 import { SuperClusterError, invalid, toError, wrap, type ErrorKind } from "./errors.js";
 import { SUBSCRIBE_PATH, parseError } from "./protocol.js";
 import { FAILOVER_HEADER, Regions, splitRegion } from "./regions.js";
@@ -36,6 +37,8 @@ export interface Exchange {
   silenceMs: number;
   /** Uses a connection of its own, which does not keep the process alive. */
   background?: boolean;
+  /** Asks whether the server has the keys of the namespace, and receives its answer. */
+  onGroup?: (state: string) => void;
   /** Called when the request may have reached the server. */
   onSent?: () => void;
   /** Called for a successful response. The function that it returns receives the body. */
@@ -67,6 +70,9 @@ export class Transport {
   /** The index of the server to try first. Staying on one server lets a client read its own writes. */
   preferred = 0;
   readonly regions: Regions;
+  /** The tenant and namespace of the keys, leases and locks. */
+  namespace = "default/default";
+  readonly detour: Detour;
   #probing = false;
   readonly #closed = new AbortController();
   readonly #token: (() => Promise<string>) | undefined;
@@ -78,6 +84,7 @@ export class Transport {
     const names = entries.map(({ region }) => region);
     this.servers = parseServers(entries.map(({ url }) => url));
     this.regions = new Regions(this.servers, names);
+    this.detour = new Detour(this.regions, this.servers.length, (index) => this.#ask(index));
     this.#token = token;
     const secure = this.servers[0]?.protocol === "https:";
     if (tls !== undefined) {
@@ -138,14 +145,30 @@ export class Transport {
     this.#probing = false;
   }
 
+  /** Asks a server whether it has the keys of the namespace. It gets only the name. */
+  async #ask(index: number): Promise<string | undefined> {
+    let state: string | undefined;
+    const path = "/api/v1/tenants?page_size=1&read.consistency=CONSISTENCY_LOCAL";
+    const limits = { signal: this.#closed.signal, responseMs: PROBE_MS, silenceMs: PROBE_MS, background: true };
+    const onGroup = (answer: string) => (state = answer);
+    try {
+      await this.exchange(index, { method: "GET", path, onGroup, onResponse: () => () => {}, ...limits });
+    } catch {
+      // An error can have the answer too.
+    }
+    return state;
+  }
+
   /** Sends a request to one server, and resolves at the end of a successful response. */
   async exchange(index: number, exchange: Exchange): Promise<void> {
     const token = this.#token && (await readToken(this.#token, exchange.signal));
-    const region = await this.regions.header(index);
+    // A server that is known to be in the own region gets no introduction, but a question requires one.
+    const region = (await this.regions.header(index)) ?? (exchange.onGroup && "first");
     if (exchange.signal.aborted) throw abortError(exchange.signal);
     const server = this.servers[index] as URL;
     const headers: http.OutgoingHttpHeaders = { "user-agent": "supercluster-node" };
     if (region) headers[FAILOVER_HEADER] = region;
+    if (exchange.onGroup) headers[NAMESPACE_HEADER] = this.namespace;
     if (token) headers.authorization = `Bearer ${token}`;
     if (exchange.body !== undefined) headers["content-type"] = "application/json";
     const request = (server.protocol === "https:" ? https : http).request(server, {
@@ -154,7 +177,10 @@ export class Transport {
       agent: exchange.background ? this.#dedicated : this.#pooled,
       headers,
     });
-    if (region) request.on("response", (response) => this.regions.note(index, response.headers[FAILOVER_HEADER]));
+    request.on("response", ({ headers: { [FAILOVER_HEADER]: verdict, [GROUP_HEADER]: state } }) => {
+      if (region) this.regions.note(index, verdict);
+      if (verdict?.includes(" ")) exchange.onGroup?.(String(state ?? ""));
+    });
     await complete(request, server, exchange, token);
   }
 
