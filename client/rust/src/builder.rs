@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::cache::Cache;
 use crate::callback::{Function, Queue};
+use crate::detour::Detour;
 use crate::subscriptions::Core;
 use crate::sync::{Monitor, spawn};
 use crate::token::Token;
@@ -109,9 +110,10 @@ impl Builder {
         if !(Duration::from_millis(1)..=Duration::from_secs(24 * 3600)).contains(&self.timeout) {
             return Err(Error::invalid("the timeout must be between 1ms and 24h"));
         }
-        let transport = Arc::new(Transport::new(&self.servers, self.tls, self.tokens.pop(), self.timeout)?);
         let [tenant, namespace] =
             [self.tenant, self.namespace].map(|name| if name.is_empty() { "default".into() } else { name });
+        let detour = Detour::new(format!("{tenant}/{namespace}"));
+        let transport = Arc::new(Transport::new(&self.servers, self.tls, self.tokens.pop(), self.timeout, detour)?);
         let reporter = Queue::new(self.on_error, None);
         let path = self.cache_file.map(std::path::absolute).transpose();
         let path = path.map_err(|e| Error::invalid(format!("invalid path of the cache file: {e}")))?;

@@ -12,6 +12,7 @@ mod config;
 mod connections;
 mod current;
 mod decode;
+mod detour;
 mod discovery;
 mod error;
 mod fence;

@@ -107,6 +107,12 @@ impl Regions {
         lock(&self.state).verdicts.contains(&Verdict::Other)
     }
 
+    /// Whether the client's region is known, and a server can be in another one.
+    pub fn may_span(&self) -> bool {
+        let state = lock(&self.state);
+        !state.own.is_empty() && state.verdicts[1..].iter().any(|&verdict| verdict != Verdict::Own)
+    }
+
     pub fn foreign(&self, server: usize) -> bool {
         lock(&self.state).foreign(server)
     }

@@ -12,6 +12,7 @@ use ureq::http::{Method, Request, Uri};
 use ureq::{Agent, BodyReader, Timeout};
 
 use crate::connections::Connections;
+use crate::detour::Detour;
 use crate::regions::{self, Regions};
 use crate::sync::Monitor;
 use crate::token::Token;
@@ -43,6 +44,11 @@ impl Call {
     /// Whether another region may serve the call. Its server also checks the request.
     fn may_fail_over(&self) -> bool {
         self.path == "subscribe" || self.path.starts_with("config/")
+    }
+
+    /// Whether another member of a group may serve the call.
+    fn about_keys(&self) -> bool {
+        ["kv/", "lease", "lock"].iter().any(|prefix| self.path.starts_with(prefix))
     }
 }
 
@@ -91,14 +97,21 @@ impl From<Error> for Failed {
 pub(crate) struct Transport {
     pub servers: Vec<String>,
     pub timeout: Duration,
-    token: Option<Token>,
+    pub token: Option<Token>,
     pub connections: Connections,
     pub regions: Regions,
+    pub detour: Detour,
     closed: Monitor<bool>,
 }
 
 impl Transport {
-    pub fn new(urls: &[String], tls: Option<Tls>, token: Option<Token>, timeout: Duration) -> Result<Self> {
+    pub fn new(
+        urls: &[String],
+        tls: Option<Tls>,
+        token: Option<Token>,
+        timeout: Duration,
+        detour: Detour,
+    ) -> Result<Self> {
         let check = |url: &String| server_url(regions::split(url).1, tls.is_some(), token.is_some());
         let servers = urls.iter().map(check).collect::<Result<Vec<_>>>()?;
         if servers.is_empty() {
@@ -106,7 +119,15 @@ impl Transport {
         }
         let secure = servers.iter().any(|url| url.starts_with("https:"));
         let connections = Connections::new(secure.then(|| tls.unwrap_or_default()))?;
-        Ok(Self { servers, timeout, token, connections, regions: Regions::new(urls)?, closed: Monitor::default() })
+        Ok(Self {
+            servers,
+            timeout,
+            token,
+            connections,
+            regions: Regions::new(urls)?,
+            detour,
+            closed: Monitor::default(),
+        })
     }
 
     /// Interrupts all calls and fails later ones.
@@ -212,13 +233,17 @@ impl Transport {
         let window = limits.probe.unwrap_or(limits.total);
         let sharing = if limits.probe.is_some() || federated && self.regions.several() { count } else { count.min(3) };
         let stall = window.min(limits.total) / sharing as u32;
-        let (mut server, mut attempts, mut last) = (self.regions.first(federated), 0, None::<Error>);
+        let (mut turn, mut attempts, mut last) = (self.regions.first(federated), 0, None::<Error>);
         let (mut recovering, mut refusal) = (false, String::new());
+        let keys = call.about_keys();
         loop {
+            let server = if keys { self.choose(turn) } else { turn };
             let attempt = self.send(&self.connections.shared(), server, call, stall, Some(left()));
             let failed = match attempt.and_then(|mut r| Ok(read(&mut r).map_err(|e| r.redact(e))?)) {
                 Ok(value) => {
-                    self.answered(server, federated);
+                    if server == turn {
+                        self.answered(server, federated);
+                    }
                     return Ok(value);
                 }
                 Err(failed) => failed,
@@ -230,7 +255,7 @@ impl Transport {
                 recovering |= failed.refused && failed.error.kind != ErrorKind::Sealed;
             }
             let again = failed.error.kind.is_retryable() || failed.tls && attempts < count;
-            if !again && !failed.tls && self.regions.foreign(server) {
+            if !again && !failed.tls && !keys && self.regions.foreign(server) {
                 self.answered(server, federated);
                 // Another region may not know the request ID.
                 return Err(last.filter(|earlier| earlier.kind == ErrorKind::OutcomeUnknown).unwrap_or(failed.error));
@@ -249,7 +274,10 @@ impl Transport {
             recovering &= !round_over;
             let mut pause = Duration::ZERO;
             if again {
-                server = self.regions.after(server, federated);
+                turn = self.regions.after(turn, federated);
+                if keys {
+                    self.survey(left());
+                }
                 if round_over && !final_round {
                     pause = random::backoff((attempts / count - 1).min(3)).max(failed.retry_after);
                 }
@@ -260,7 +288,7 @@ impl Transport {
             }
             let expired = start.elapsed() >= window.min(limits.total);
             if closed || !again || expired || final_round {
-                if refusal.is_empty() && !federated && self.regions.several() {
+                if refusal.is_empty() && !federated && self.regions.several() && !(keys && self.detour.survives()) {
                     refusal = "this call cannot fail over to another region".into();
                 }
                 let unanswered = matches!(error.kind, ErrorKind::Unavailable | ErrorKind::OutcomeUnknown);
