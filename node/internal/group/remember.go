@@ -34,16 +34,26 @@ func (h *Host) Stores(tenant, namespace uint32) bool {
 	return r == nil || r.api.Load() == nil || r.serves(ns)
 }
 
+func (f folder) namespaces() (names []registry.NamespaceKey, err error) {
+	data, err := os.ReadFile(filepath.Join(string(f), namespacesFile))
+	if err == nil {
+		err = json.Unmarshal(data, &names)
+	}
+	return names, err
+}
+
+// served reports whether the group of a folder served a namespace when its replica last ran.
+func (f folder) served() bool {
+	names, _ := f.namespaces()
+	return len(names) > 0
+}
+
 // recall reads the files of all groups.
 func (h *Host) recall() {
 	all := namespaceSet{}
 	entries, _ := os.ReadDir(h.cfg.Dir) // most servers have no such directory
 	for _, e := range entries {
-		var names []registry.NamespaceKey
-		data, err := os.ReadFile(filepath.Join(h.cfg.Dir, e.Name(), namespacesFile))
-		if err == nil {
-			err = json.Unmarshal(data, &names)
-		}
+		names, err := h.folderOf(e.Name()).namespaces()
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			h.cfg.Log.Warn("cannot read which namespaces the group stores", "group", e.Name(), "error", err)
 		}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -92,6 +93,10 @@ func onlyIdentity(dir string) (folder, *ca.Identity, error) {
 		if _, err := os.Stat(f.identityDir()); err == nil {
 			found = append(found, string(f))
 		}
+	}
+	// An interrupted command can leave the files of a group that never stored anything.
+	if used := slices.DeleteFunc(slices.Clone(found), func(f string) bool { return !folder(f).served() }); len(used) > 0 {
+		found = used
 	}
 	switch {
 	case len(found) == 0:
