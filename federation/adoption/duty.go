@@ -146,7 +146,7 @@ func (d *round) follow(r state.Reader, s *space, c *claim) error {
 		d.cfg.Here.Log.Warn("following an adoption by another region", "home", d.name(s, c.by), "namespace", s.FederatedNamespace.Namespace, "prefix", c.prefix)
 		d.ops = append(d.ops, record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: w, Then: []record.TxnOp{{Type: record.TxnPut, Key: mark, Value: []byte(id)}}}})
 	case !s.succeeds(c):
-	case !d.authorized(s, c):
+	case !d.authorized(s, c), d.takesFromGroup(s, c):
 		d.waits = true // a binding can allow it later, and takes effect a moment after its commit
 	case !c.arrived:
 		d.waits = true

@@ -18,6 +18,8 @@ import (
 func (a *Adopter) CheckPlacing(in Space, name, prefix string, home [16]byte) error {
 	group, held, err := a.groupOf(in, name)
 	switch {
+	case err == nil && group != nil && group.ID == home && prefix == "" && !a.cfg.Peers.Federated(in.Tenant, in.Namespace):
+		return a.checkHoldable(in)
 	case err != nil, group != nil && group.ID == home && prefix == "":
 		return err
 	case group != nil && !a.cfg.Peers.Federated(in.Tenant, in.Namespace):
@@ -32,6 +34,21 @@ func (a *Adopter) CheckPlacing(in Space, name, prefix string, home [16]byte) err
 			WithHint("`supercluster federation status` shows what the change is waiting for")
 	}
 	return a.checkNoGroup(home)
+}
+
+// checkHoldable fails if a namespace has data that a group as its home would make unreachable.
+func (a *Adopter) checkHoldable(in Space) error {
+	return a.cfg.Here.Read(func(r state.Reader) error { return state.Holdable(r, in.Tenant, in.Namespace) })
+}
+
+// takesFromGroup reports whether a claim is for names that a group has not given up. Release 0.4.0 can make such a claim.
+func (a *Adopter) takesFromGroup(s *space, c *claim) bool {
+	home := s.Home(c.prefix).Home
+	if !a.cfg.Peers.IsGroup(s.id(home)) && (home != state.AliasSelf || a.cfg.Here.Identity.Group == nil) {
+		return false
+	}
+	theirs := s.governing(home, c.prefix)
+	return theirs.home == home && (theirs.release() == nil || !hasStep(c.stored, theirs.release().GetTime()))
 }
 
 func (a *Adopter) checkNoGroup(home [16]byte) error {

@@ -240,6 +240,11 @@ func TestSurvival_NamespaceDocumentAndLateMember(t *testing.T) {
 		}
 	}
 
+	dc4.do("tenant create shop")
+	dc4.do("namespace create prod -t shop")
+	dc4.do("kv put own 1 -t shop -n prod")
+	dc4.checkInput(dc1.do("federation invite --share shop"), "federation join -", false, "but here the namespace has data")
+	dc4.do("kv delete own -t shop -n prod")
 	if got := join(dc4); strings.Count(got, group) > 1 {
 		t.Errorf("the join lists the group beyond its placement: %s", got)
 	}

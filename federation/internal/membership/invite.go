@@ -174,6 +174,9 @@ func (m *Members) Welcome(ctx context.Context, doc *pb.Region, req *pb.JoinReque
 		if err != nil {
 			return err
 		}
+		if err := m.checkLevel(tenants, doc, req.GetApplication()); err != nil {
+			return err
+		}
 		roster = m.roster(s, tenants)
 		for i, t := range tenants {
 			roster.Tenants[i].Members[doc.GetId()] = t.links[doc.GetId()] // so that it finds a conflict before it changes anything

@@ -13,6 +13,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
+	"supercluster/region/state"
 	"supercluster/registry/valid"
 )
 
@@ -50,6 +51,12 @@ func (m *Members) Join(ctx context.Context, req *pb.JoinFederationRequest, w rec
 			WithHint("create one with `supercluster federation invite`, which release 0.3.0 lacks, or use this one with `supercluster region peer accept`")
 	}
 	application := &pb.MemberApplication{Tenants: map[string]string{}}
+	if err := m.Here.Read(func(r state.Reader) (err error) {
+		application.FeatureLevel, err = state.AppliedLevel(r)
+		return err
+	}); err != nil {
+		return nil, err
+	}
 	resp, err := m.apply(ctx, inv, application, func(p *plan) error {
 		if req.GetDryRun() {
 			return nil
@@ -122,7 +129,7 @@ func (p *plan) addTenant(theirs *pb.SharedTenant) error {
 		}
 	}
 	p.tenants = append(p.tenants, t)
-	return p.checkPlacements(t.tenant, t.want, p.regionName)
+	return cmp.Or(p.checkPlacements(t.tenant, t.want, p.regionName), p.checkSurviving(t))
 }
 
 func (p *plan) addMember(t *plannedTenant, region, uid string) error {

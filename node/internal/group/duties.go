@@ -83,7 +83,7 @@ func (r *replica) step(ctx context.Context, ns registry.NamespaceKey) error {
 	case stateDisabling:
 		err = c.disable(ctx)
 	case stateSurviving:
-		if _, err = c.holdEverywhere(ctx); !fault.Is(err, fault.Conflict) {
+		if _, err = c.holdEverywhere(ctx); !final(err) {
 			err = nil // the status reports a region that is away
 		}
 	}
@@ -145,8 +145,8 @@ func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error
 	}
 	for _, id := range members {
 		answer, failed := ask(ctx, c.federation, id, c.space.Tenant, question{Tenant: c.name.Tenant, Namespace: c.name.Namespace, Epoch: c.ID})
-		if failed = answer.explain(failed, c.federation.Homes().Name(id)); final(failed) {
-			return 0, failed
+		if failed = answer.explain(failed, c.federation.Homes().Name(id)); final(failed) && !final(err) {
+			err = failed
 		}
 		revision, err = max(revision, answer.Revision), cmp.Or(err, failed)
 	}

@@ -3463,7 +3463,9 @@ type MemberApplication struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The UIDs of the joining region's tenants, by the UIDs of the inviting region's. If it is empty,
 	// the inviting region only checks the request and returns the roster.
-	Tenants       map[string]string `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Tenants map[string]string `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The feature level of the joining region. Release 0.4.0 omits it.
+	FeatureLevel  uint32 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3503,6 +3505,13 @@ func (x *MemberApplication) GetTenants() map[string]string {
 		return x.Tenants
 	}
 	return nil
+}
+
+func (x *MemberApplication) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return 0
 }
 
 type CreateInvitationResponse struct {
@@ -5959,9 +5968,10 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\aregions\x18\x02 \x03(\v2\x17.supercluster.v1.RegionR\aregions\x12:\n" +
 	"\n" +
 	"placements\x18\x03 \x03(\v2\x1a.supercluster.v1.PlacementR\n" +
-	"placements\"\x9a\x01\n" +
+	"placements\"\xbf\x01\n" +
 	"\x11MemberApplication\x12I\n" +
-	"\atenants\x18\x01 \x03(\v2/.supercluster.v1.MemberApplication.TenantsEntryR\atenants\x1a:\n" +
+	"\atenants\x18\x01 \x03(\v2/.supercluster.v1.MemberApplication.TenantsEntryR\atenants\x12#\n" +
+	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\x1a:\n" +
 	"\fTenantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
