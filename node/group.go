@@ -29,10 +29,11 @@ func newGroupHost(e env, peers *federation.Federation, runner *rollouts.Runner) 
 			return addCredentials(id, c.Node, cfg)
 		},
 	})
+	rejoins := c.Federation.HostGroup && e.founds()
 	return host, feature{
 		err:   host.Measure(e.meter("group")),
 		parts: []lifecycle.Part{{Name: "group", Run: host.Run, StopWithin: 30 * time.Second}},
 		rpcs:  rpcs{noderpc.GroupConsent: host.HandleConsent},
-		api:   func(c *server.Config) { c.Survival, c.Group = host, host },
+		api:   func(c *server.Config) { c.Survival, c.Group, c.Rejoins = host, host, rejoins },
 	}
 }

@@ -88,6 +88,9 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		before := s.cfg.Views.View()
 		defer func() { err = s.core.Writes.ReportOutage(&c.shared, before, resp, err) }()
 	}
+	if s.rejoining() {
+		defer func() { err = withheldWhileRejoining(c.row, err) }()
+	}
 	resp, err = u.call(u.impl, ctx, func(req any) error {
 		c.in.msg, c.shared.Request = req, req
 		if err := decode(&c.in); err != nil {

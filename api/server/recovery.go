@@ -11,6 +11,7 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
+	"supercluster/registry/access"
 )
 
 // blankPoll is how often a read checks whether a region without data has turned out to be new.
@@ -32,6 +33,33 @@ func (s *Server) explainLostCredential(c *call, err error) error {
 		WithHint("see `supercluster federation status`; a token that is not shared must be created again")
 }
 
+// rejoining reports whether this server lacks records that its region is recovering by itself. Clients reach it meanwhile.
+func (s *Server) rejoining() bool {
+	if !s.cfg.Rejoins {
+		return false
+	}
+	phase, _ := outdated.GateOf(s.cfg.Region).Phase()
+	return phase.Incomplete()
+}
+
+// withheldWhileRejoining returns a temporary error in place of a read that may lack a record, so that the client fails over.
+func withheldWhileRejoining(r *row, err error) error {
+	kind, _ := r.Kind.(record.Kind)
+	listsPlaced := r.Verb == access.VerbList && kind >= record.FirstDataKind && kind.Row().Scope == record.ScopePlaced
+	missing := (r.Verb == access.VerbGet || r.Verb == access.VerbList || r.Verb == access.VerbDiscover) && fault.Is(err, fault.NotFound)
+	if r.onKeys() || !missing && (!listsPlaced || err != nil) {
+		return err
+	}
+	return fault.New(fault.Unavailable, "this region is recovering its records from its peers").
+		WithHint("try again, or use another region; see `supercluster federation status`").WithRetryAfter(time.Second)
+}
+
+// readsIntentions reports whether the response to a Consul request depends on the intentions.
+func readsIntentions(path, method string) bool {
+	return path == "/v1/agent/connect/authorize" ||
+		method == http.MethodGet && (strings.HasPrefix(path, "/v1/connect/intentions") || strings.HasPrefix(path, "/v1/config"))
+}
+
 // listsServices reports whether clients build their endpoints from a Consul path. The reads with which agents repair
 // their own registrations are not among these.
 func listsServices(path string) bool {
@@ -44,6 +72,9 @@ func listsServices(path string) bool {
 func (h *consulHandler) guardRead(
 	e *endpoint.Endpoint, r *endpoint.Request, handle func(context.Context) error,
 ) func(context.Context) error {
+	if h.s.rejoining() && readsIntentions(e.Path, r.HTTP.Method) { // a missing deny would allow the call
+		return func(context.Context) error { return errRecovering }
+	}
 	gate := outdated.GateOf(h.s.cfg.Region)
 	if phase, _ := gate.Phase(); phase == outdated.Current || r.HTTP.Method != http.MethodGet {
 		return handle

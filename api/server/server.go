@@ -64,6 +64,8 @@ type Config struct {
 	Drains   *drains.Controller
 	// InGroup is set for the server of a group.
 	InGroup bool
+	// Rejoins is set if this server has started empty in a region that rejoins its peers without an operator.
+	Rejoins bool
 	// CheckToken, which may be nil, can reject a secret ID of the Vault API for a time.
 	CheckToken logins.TokenCheck
 	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -201,6 +202,11 @@ func TestRejoin_WipedMemberIsNoHome(t *testing.T) {
 	if err := wiped.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	wiped.rejects("config get c --timeout 2s", "recovering its records")
+	wiped.rejects("config list --timeout 2s", "recovering its records")
+	wiped.wantConsul(http.MethodGet, "connect/intentions/check?source=web&destination=db", "", "503")
+	const call = `{"Target":"db","ClientCertURI":"spiffe://x/ns/default/dc/dc1/svc/web"}`
+	wiped.wantConsul(http.MethodPost, "agent/connect/authorize", call, "503")
 	for _, line := range []string{
 		"config put c lost", "config get c --level home", "config delete c", "lease revoke 1f",
 		"kv get k -n forgotten", "config get c --level home -n forgotten",
