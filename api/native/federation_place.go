@@ -77,6 +77,9 @@ func (p *preview) link(ctx context.Context, req *pb.LinkTenantRequest, askLeader
 	if admin, ok := p.admin(); ok {
 		former, err = admin.LinkedTo(region, remote)
 	}
+	if err == nil && link.Tenant != 0 && former != link.Tenant && p.api.cfg.Adopter != nil {
+		err = p.api.cfg.Adopter.CheckLinking(region, tenant.ID, tenant.Name)
+	}
 	if err != nil || former == 0 || former == link.Tenant {
 		return link, err
 	}

@@ -115,6 +115,27 @@ func (a *Adopter) CheckLeaving(region [16]byte, tenant uint32) error {
 	return nil
 }
 
+// CheckLinking fails if a tenant has a surviving namespace, and a region has never been its member.
+func (a *Adopter) CheckLinking(region [16]byte, tenant uint32, name string) error {
+	if a.cfg.Peers.IsGroup(region) || slices.ContainsFunc(a.cfg.Peers.SharedTenants(), func(t *pb.SharedTenant) bool {
+		_, listed := t.GetMembers()[hex.EncodeToString(region[:])]
+		return listed && t.GetName() == name
+	}) {
+		return nil
+	}
+	peers, _ := a.cfg.Peers.List()
+	for _, p := range peers {
+		if p.Doc.GetGroup() == nil {
+			continue
+		}
+		if stored, err := a.storedIn(p.ID, tenant); err != nil || stored != "" {
+			return cmp.Or(err, error(fault.New(fault.Conflict, "namespace %s survives the loss of its region, so only members can share its tenant",
+				stored).WithHint("admit the region with `supercluster federation invite`")))
+		}
+	}
+	return nil
+}
+
 // storedIn names a namespace that a group stores or is about to, or returns "". A hold counts only while the group is heard,
 // because removing a dead group is what ends its holds.
 func (a *Adopter) storedIn(group [16]byte, tenant uint32) (name string, err error) {

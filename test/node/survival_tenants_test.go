@@ -46,6 +46,21 @@ func TestSurvival_TenantsStayApart(t *testing.T) {
 	if n := dc4.recordsFrom(dc1.groupStatus().GetName()); n != 1 {
 		t.Errorf("dc4 has %d entries of the group, and shares only one", n)
 	}
-	dc1.do(strings.Replace(back, "dc1", "dc2", 1))
+	dc1.do("%s", strings.Replace(back, "dc1", "dc2", 1))
 	all[1].shows("config get price -t shop -n prod", "1")
+}
+
+// Such a region would lose its copy of the config, and grant its own locks.
+func TestSurvival_RejectsRegionsLinkedByHand(t *testing.T) {
+	_, all := startGroupRegions(t, 4)
+	dc1, dc4 := all[0], all[3]
+	dc1.shareTenant("shop", all[1:3]...)
+	dc4.do("tenant create shop")
+	dc4.do("namespace federate default -t shop --home dc4")
+	const link, enable = "tenant link shop --as shop --region dc4", "namespace federate prod -t shop --survive region"
+	dc1.succeeds(link)
+	dc1.rejects(enable, "linked to region dc4, which is not a member")
+	dc1.do(link + " --remove")
+	dc1.succeeds(enable)
+	dc1.rejects(link, "only members can share its tenant")
 }

@@ -93,7 +93,7 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 	name, _ := h.cfg.Views.View().TenantName(tenant)
 	_, namespace, ok := h.cfg.Views.View().NamespaceIDs(name, q.Namespace)
 	in := registry.NamespaceOf(name, q.Namespace)
-	movable := cmp.Or(checkRollouts(h.cfg.Views.View(), in), checkGateways(h.cfg.Views.View(), in))
+	movable := cmp.Or(checkRollouts(h.cfg.Views.View(), in), checkGateways(h.cfg.Views.View(), in), h.checkLinks(tenant))
 	switch federated := ok && h.cfg.Federation.Homes().Federated(tenant, namespace); {
 	case name != q.Tenant: // keys are found by name, so they would be those of another tenant
 		answer.Obstacle = fmt.Sprintf("tenant %q has the name %q, and a group requires the same name in all regions", q.Tenant, name)
@@ -120,6 +120,24 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 	}
 	answer.Revision = h.cfg.Region.Freshness().Positions.Data
 	return answer, err
+}
+
+// checkLinks fails if a tenant is linked to a peer that is not its member. The group would send that peer nothing, and it
+// would keep its own locks.
+func (h *Host) checkLinks(tenant uint32) error {
+	f := h.cfg.Federation
+	peers, _ := f.Homes().List()
+	for _, p := range peers {
+		_, linked, err := f.Admin().Linked(p.ID, tenant)
+		if err != nil {
+			return err
+		}
+		if linked && p.Doc.GetGroup() == nil && !f.SharedWith(p.ID, tenant) {
+			return fault.New(fault.Conflict, "the tenant is linked to region %s, which is not a member and would not follow the group; "+
+				"admit it with `supercluster federation invite`, or remove the link", p.Doc.GetName())
+		}
+	}
+	return nil
 }
 
 // holdFor holds a namespace for a group. If this region is a member, that must be the group that it hosts.
