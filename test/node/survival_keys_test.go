@@ -218,8 +218,8 @@ func TestSurvival_ImportsFromEtcd(t *testing.T) {
 
 	// A dry run counts what the group stores.
 	all[0].do("tenant quota default --max-bytes 3000")
-	all[0].do("%s", "kv put other " + strings.Repeat("v", 2000))
-	source.do("%s", "kv put new/k " + strings.Repeat("v", 2000))
+	all[0].do("%s", "kv put other "+strings.Repeat("v", 2000))
+	source.do("%s", "kv put new/k "+strings.Repeat("v", 2000))
 	awaitText(t, "of its quota of 3000", func() string {
 		_, remarks, _ := all[0].try("", "import etcd --dry-run --prefix new/ --etcd-endpoints "+endpoint)
 		return remarks
