@@ -407,6 +407,8 @@ func testFederation(home *fixture) {
 	away.sync("Written NotOurs", "any", append(ours, away.route("home", "two"))...)
 	ours = []Document{away.policy("p", "away", `"status": 500`), away.route("away", "two")}
 	away.sync("Written", "apply 2", ours...)
+	// The fixture's clock skips the interval in which the local copy catches up.
+	wait.For(t, time.Minute, "the copy", func() bool { return away.stored("route", "away").GetRoute().GetService() == "two" })
 	away.settled("Written", ours...)
 
 	home.put(home.route("away", "edited"))
