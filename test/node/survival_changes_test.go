@@ -140,7 +140,7 @@ func TestSurvival_BackupCommandsRejectWrongInput(t *testing.T) {
 		}
 	}
 	if err := dc4.restoreGroup(file); err == nil || !strings.Contains(err.Error(), "no identity files of a group") {
-		t.Errorf("a restore in a region that is no member: %v", err)
+		t.Errorf("a restore in a region that is not a member: %v", err)
 	}
 	refusing := *dc2.Config
 	refusing.Federation.HostGroup = false

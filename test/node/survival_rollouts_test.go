@@ -71,7 +71,7 @@ func TestSurvival_RolloutsWithEnvoy(t *testing.T) {
 	first.AwaitStatus("a.example", "/", http.StatusOK)
 	dc3.checkInput("", "rollout status access all --wait 12s", false, "still rolling out")
 	if n := other.Failed.Load(); n != 0 {
-		t.Errorf("%d requests failed on a proxy that is no canary", n)
+		t.Errorf("%d requests failed on a proxy that is not a canary", n)
 	}
 	dc3.do("rollout stop access all")
 	dc3.do("rollout retry access all")

@@ -12,7 +12,7 @@ import (
 	"supercluster/chaos/schedule"
 )
 
-// strike is one nemesis under way.
+// strike is one nemesis in flight.
 type strike struct {
 	*world
 	*schedule.Nemesis
