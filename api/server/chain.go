@@ -88,7 +88,7 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		before := s.cfg.Views.View()
 		defer func() { err = s.core.Writes.ReportOutage(&c.shared, before, resp, err) }()
 	}
-	if s.rejoining() {
+	if s.rejoining(ctx) {
 		defer func() { err = withheldWhileRejoining(c.row, err) }()
 	}
 	resp, err = u.call(u.impl, ctx, func(req any) error {

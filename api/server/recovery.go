@@ -34,11 +34,19 @@ func (s *Server) explainLostCredential(c *call, err error) error {
 }
 
 // rejoining reports whether this server lacks records that its region is recovering by itself. Clients reach it meanwhile.
-func (s *Server) rejoining() bool {
+// The listeners open before the first phase is known, so the earliest calls wait for that.
+func (s *Server) rejoining(ctx context.Context) bool {
 	if !s.cfg.Rejoins {
 		return false
 	}
-	phase, _ := outdated.GateOf(s.cfg.Region).Phase()
+	gate := outdated.GateOf(s.cfg.Region)
+	if !s.phaseKnown.Load() {
+		if outdated.Checked(ctx, gate) == outdated.Checking {
+			return true
+		}
+		s.phaseKnown.Store(true)
+	}
+	phase, _ := gate.Phase()
 	return phase.Incomplete()
 }
 
@@ -72,7 +80,7 @@ func listsServices(path string) bool {
 func (h *consulHandler) guardRead(
 	e *endpoint.Endpoint, r *endpoint.Request, handle func(context.Context) error,
 ) func(context.Context) error {
-	if h.s.rejoining() && readsIntentions(e.Path, r.HTTP.Method) { // a missing deny would allow the call
+	if readsIntentions(e.Path, r.HTTP.Method) && h.s.rejoining(r.HTTP.Context()) { // a missing deny would allow the call
 		return func(context.Context) error { return errRecovering }
 	}
 	gate := outdated.GateOf(h.s.cfg.Region)

@@ -213,6 +213,8 @@ type Server struct {
 	connections *connections.Table
 	// httpConnections counts the connections of the HTTP, Vault and etcd listeners.
 	httpConnections atomic.Int64
+	// phaseKnown is set once a server that rejoins has seen its region's first phase.
+	phaseKnown atomic.Bool
 	// stopping is closed when Run begins to stop: streams end then.
 	stopping chan struct{}
 	// openStreams ends the streams whose callers lose access.

@@ -245,7 +245,7 @@ func (g *Gate) phaseOf(f facts, led bool) outdated.Phase {
 		return outdated.Empty
 	case g.behind:
 		return outdated.Healing
-	case g.checked < g.doubts && led:
+	case g.began.IsZero(), g.checked < g.doubts && led:
 		return outdated.Checking
 	case !g.confirmed && (g.contradicted || !g.written):
 		return outdated.Unconfirmed
