@@ -14811,6 +14811,11 @@ components:
                     items:
                         $ref: '#/components/schemas/SharedRecords'
                     description: The shared tokens, roles, bindings and certificates that do not.
+                data:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RecordCount'
+                    description: 'The regional records that move to another store: with `move_data`, or when `survive` changes.'
             description: MoveProgress is the state of a move, a takeover or a retirement, or of its dry run.
         MovedPlacement:
             type: object
@@ -17159,6 +17164,9 @@ components:
                 dry_run:
                     type: boolean
                     description: Runs the checks and changes nothing.
+                move_data:
+                    type: boolean
+                    description: Also moves the keys, secrets and the data of the Vault, Consul and etcd APIs that exist only in this region.
         RetireRegionResponse:
             type: object
             properties:

@@ -86,6 +86,9 @@ func (d *opDecoder) body(c *cursor, op *Op) error {
 		op.Raise = &Raise{Level: c.uint32()}
 	case OpHold:
 		op.Hold = c.hold()
+	case OpTransfer:
+		op.Transfer = c.transfer()
+		return d.txn(c, op)
 	case OpSetQuota:
 		op.SetQuota = c.setQuota()
 	case OpGrant, OpRevoke, OpRenew, OpCompactKeys, OpAdvance:

@@ -57,6 +57,10 @@ func appendOpBody(dst []byte, op *Op) ([]byte, error) {
 		if op.Hold != nil {
 			return appendHold(dst, op.Hold), nil
 		}
+	case OpTransfer:
+		if op.Transfer != nil && op.Txn != nil {
+			return appendTxn(appendTransfer(dst, op.Transfer), op.Txn)
+		}
 	case OpSetQuota:
 		if op.SetQuota != nil {
 			return appendSetQuota(dst, op.SetQuota), nil

@@ -336,7 +336,7 @@ func selectorBytes(s Selector) int {
 
 // MaxBytes returns the maximum size of an entry with the operations, in bytes.
 func MaxBytes(ops []Op) int {
-	if len(ops) == 1 && (ops[0].Carries() || ops[0].Txn != nil && ops[0].Txn.Extended()) {
+	if len(ops) == 1 && (ops[0].Carries() || ops[0].Transfer != nil || ops[0].Txn != nil && ops[0].Txn.Extended()) {
 		return MaxImportBytes
 	}
 	return MaxEntryBytes

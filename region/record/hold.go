@@ -25,15 +25,29 @@ type Holding uint8
 const (
 	// Unheld records stay regional, or move with their placement.
 	Unheld Holding = iota
-	// Routed records prevent a hold. Afterwards the APIs use the other store, so operations on them can be retried.
+	// Routed records move to the other store, which the APIs then use. Operations on them can be retried.
 	Routed
 	// Transient is Routed, but existing records are left behind.
 	Transient
-	// Barred records prevent a hold, and cannot be written during it.
-	Barred
-	// PartlyBarred is Barred for the system records that belong to the namespace.
-	PartlyBarred
+	// PartlyRouted is Routed for the system records that belong to the namespace.
+	PartlyRouted
 )
+
+// Transfer describes the transaction of OpTransfer, which has only puts and deletes. Quotas do not apply to it.
+type Transfer struct {
+	Tenant    uint32
+	Namespace uint32
+	// Epoch must be that of the namespace's hold, or 0 if it has none. The operation is stale otherwise.
+	Epoch uint64
+	// Lineages has one entry for each operation. The revision of the shard moves past all create revisions.
+	Lineages []Lineage
+}
+
+// Lineage is what a record keeps when it moves to another store. If it is zero, the store counts as for any put.
+type Lineage struct {
+	CreateRevision uint64
+	Version        uint64
+}
 
 // IsRouted reports whether the records are in the other store during a hold.
 func (h Holding) IsRouted() bool { return h == Routed || h == Transient }
@@ -63,4 +77,21 @@ func appendHold(dst []byte, h *Hold) []byte {
 
 func (c *cursor) hold() *Hold {
 	return &Hold{Tenant: c.uint32(), Namespace: c.uint32(), Epoch: c.uint64(), Release: c.uint8() != 0, Writer: c.writer()}
+}
+
+func appendTransfer(dst []byte, t *Transfer) []byte {
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(t.Tenant)), uint64(t.Namespace))
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, t.Epoch), uint64(len(t.Lineages)))
+	for _, l := range t.Lineages {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, l.CreateRevision), l.Version)
+	}
+	return dst
+}
+
+func (c *cursor) transfer() *Transfer {
+	t := &Transfer{Tenant: c.uint32(), Namespace: c.uint32(), Epoch: c.uint64()}
+	for range c.count(2) {
+		t.Lineages = append(t.Lineages, Lineage{c.uint64(), c.uint64()})
+	}
+	return t
 }

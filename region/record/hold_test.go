@@ -10,7 +10,9 @@ func TestHold_RoundTrip(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
 		h := &Hold{random.Uint32(), random.Uint32(), 1 + random.Uint64N(1<<63), random.IntN(2) == 0, Writer{Actor: "ada", Time: random.Int64()}}
-		ops := []Op{{Type: OpHold, Hold: h}}
+		copied := &Transfer{h.Tenant, h.Namespace, h.Epoch, []Lineage{{random.Uint64(), random.Uint64()}}}
+		put := &Txn{Shard: ShardData, Then: []TxnOp{{Type: TxnPut, Key: KVKey(h.Tenant, h.Namespace, "k"), Value: []byte("v")}}}
+		ops := []Op{{Type: OpHold, Hold: h}, {Type: OpTransfer, Transfer: copied, Txn: put}}
 		encoded, err := AppendEntry(nil, &Entry{Level: LevelSurvival, Ops: ops})
 		if err != nil {
 			t.Fatal(err)

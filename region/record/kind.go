@@ -161,8 +161,8 @@ var kinds = [...]KindRow{
 	KindRegion:      {"region", "regions", ScopeRegion, ClassControl, 0, 1, Neutral, Unheld},
 	KindPlacement:   {"placement", "placements", ScopeRegion, ClassControl, LevelHistory, 1, Neutral, Unheld},
 	KindInvitation:  {"invitation", "invitations", ScopeRegion, NeverLeaves, 0, 1, Neutral, Unheld},
-	KindSetting:     {"setting", "settings", ScopeRegion, NeverLeaves, 0, 1, Neutral, PartlyBarred},
-	KindToken:       {"token", "tokens", ScopeRegion, NeverLeaves, 0, LevelMembers, Neutral, PartlyBarred},
+	KindSetting:     {"setting", "settings", ScopeRegion, NeverLeaves, 0, 1, Neutral, PartlyRouted},
+	KindToken:       {"token", "tokens", ScopeRegion, NeverLeaves, 0, LevelMembers, Neutral, PartlyRouted},
 	KindMember:      {"member", "members", ScopeRegion, NeverLeaves, 0, LevelMembers, Neutral, Unheld},
 	KindService:     {"service", "services", ScopePlaced, ClassServices, LevelHistory, 1, Neutral, Unheld},
 	KindInstance:    {"instance", "instances", ScopeRegion, ClassEndpoints, 0, 1, Neutral, Unheld},
@@ -176,7 +176,7 @@ var kinds = [...]KindRow{
 	KindResilience:  {"resilience", "resilience", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
 	KindTransform:   {"transform", "transforms", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
 	KindGateway:     {"gateway", "gateways", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Exposes, Unheld},
-	KindCertificate: {"certificate", "certificates", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral, Barred},
+	KindCertificate: {"certificate", "certificates", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral, Routed},
 	KindTelemetry:   {"telemetry", "telemetry", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
 	KindWAF:         {"waf", "wafs", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects, Unheld},
 	KindLimit:       {"limit", "limits", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects, Unheld},
@@ -188,16 +188,16 @@ var kinds = [...]KindRow{
 	KindSuperseded:     {"superseded", "superseded", ScopeRegion, ClassConfig, 0, LevelAdoption, Neutral, Unheld},
 	KindBackupSchedule: {"backup-schedule", "backup-schedules", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral, Unheld},
 
-	KindRole:      {"role", "roles", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, PartlyBarred},
-	KindBinding:   {"binding", "bindings", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, PartlyBarred},
+	KindRole:      {"role", "roles", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, Unheld},
+	KindBinding:   {"binding", "bindings", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, Unheld},
 	KindAuditHead: {"audit-head", "audit-heads", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Unheld},
 	KindWebhook:   {"webhook", "webhooks", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, Unheld},
 	KindFlag:      {"flag", "flags", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Neutral, Unheld},
 	KindOverride:  {"override", "overrides", ScopeRegion, NeverLeaves, LevelHistory, LevelRecovery, Neutral, Unheld},
 
 	KindAuthority:     {"authority", "authorities", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Unheld},
-	KindSecret:        {"secret", "secrets", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, Barred},
-	KindSecretValue:   {"secret-value", "secret-values", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Barred},
+	KindSecret:        {"secret", "secrets", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, Routed},
+	KindSecretValue:   {"secret-value", "secret-values", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral, Routed},
 	KindSecretReplica: {"secret-replica", "secret-replicas", ScopeRegion, ClassConfig, 0, LevelHardened, Neutral, Unheld},
 
 	KindAccessReplica:      {"access-replica", "access-replicas", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral, Unheld},
@@ -220,7 +220,7 @@ var kinds = [...]KindRow{
 	KindDiscovery: {"discovery", "discoveries", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral, Unheld},
 	KindFrontend:  {"frontend", "frontends", ScopeRegion, NeverLeaves, LevelHistory, LevelRecovery, Neutral, Unheld},
 
-	KindVaultEngine: {"vault-engine", "vault-engines", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral, Barred},
+	KindVaultEngine: {"vault-engine", "vault-engines", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral, Routed},
 }
 
 // unknownKind is the row of unknown kinds.

@@ -52,6 +52,8 @@ const (
 
 	// OpHold holds or releases a namespace. It requires LevelSurvival.
 	OpHold OpType = 33
+	// OpTransfer is a transaction that copies records from another store to a held namespace. It requires LevelSurvival.
+	OpTransfer OpType = 34
 )
 
 // Op is one operation of a log entry. Only the field for its Type is set.
@@ -75,6 +77,7 @@ type Op struct {
 	Raise    *Raise
 	SetQuota *SetQuota
 	Hold     *Hold
+	Transfer *Transfer // together with Txn
 
 	Grant       *Grant
 	Revoke      *Revoke
@@ -313,7 +316,7 @@ const (
 	StatusNoLease Status = 15
 	// StatusLocked is a put that would attach a key to the lease of a session, or take it from one.
 	StatusLocked Status = 16
-	// StatusHeld is an operation on the keys or leases of a held namespace, which belongs in another store.
+	// StatusHeld is an operation on the regional data of a held namespace, which belongs in another store.
 	StatusHeld Status = 17
 	// StatusSurvives is a change that a held namespace does not support.
 	StatusSurvives Status = 18

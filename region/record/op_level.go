@@ -14,14 +14,14 @@ const LevelRaise = 5
 // Level returns the lowest feature level that a replica needs to apply the operation.
 func (op *Op) Level() uint32 {
 	switch t := op.Type; {
+	case t == OpHold || t == OpTransfer:
+		return LevelSurvival
 	case op.Txn != nil:
 		return op.Txn.level(t)
 	case op.Tenancy != nil && op.Tenancy.Needs != 0:
 		return op.Tenancy.Needs
 	case op.Raise != nil:
 		return max(op.Raise.Level, LevelRaise)
-	case t == OpHold:
-		return LevelSurvival
 	case t == OpRecall || op.Place != nil && op.Place.State != 0 || op.usesDeferral():
 		return LevelMoves
 	case t >= OpSetQuota:

@@ -23,7 +23,7 @@ var refusals = [...]struct {
 	StatusFenced:             {fault.Unavailable, "the region is fenced"},
 	StatusNoLease:            {fault.NotFound, "the lease does not exist"},
 	StatusLocked:             {fault.Conflict, "the key or the lease belongs to a session"},
-	StatusHeld:               {fault.Unavailable, "the keys and leases of the namespace are moving to another store"},
+	StatusHeld:               {fault.Unavailable, "the data of the namespace is moving to another store"},
 	StatusSurvives:           {fault.Invalid, "the namespace survives the loss of its region, and does not support the change"},
 }
 

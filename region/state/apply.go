@@ -222,6 +222,8 @@ func (m *machine) dispatch(op *record.Op, r *record.Result) error {
 		return m.identity(op, r)
 	case op.Type == record.OpRaise && op.Raise != nil:
 		return m.raise(op.Raise)
+	case op.Type == record.OpTransfer && op.Txn != nil && op.Transfer != nil:
+		return m.transfer(op, r)
 	case op.Type == record.OpSetQuota && op.SetQuota != nil:
 		return m.setQuota(op, r)
 	case op.Type == record.OpHold && op.Hold != nil:

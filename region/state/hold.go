@@ -29,7 +29,11 @@ func (m *machine) hold(op *record.Op, r *record.Result) error {
 	case h.Release:
 		return m.storeHold(op, 0)
 	case stored == 0:
-		if err := checkHoldable(m.kv, h.Tenant, h.Namespace, r); err != nil || r.Status != record.StatusOK {
+		leases, err := Leases(m.kv, record.LeaseKey{Tenant: h.Tenant, Namespace: h.Namespace}, 1)
+		if len(leases) > 0 {
+			refuse(r, record.StatusNotEmpty, "the namespace has leases, which cannot move to another store")
+		}
+		if err != nil || len(leases) > 0 {
 			return err
 		}
 	}
@@ -88,19 +92,19 @@ func EachHold(r Reader, fn func(tenant, namespace uint32, epoch uint64) error) e
 	return cmp.Or(err, failed)
 }
 
-// routedHere rejects an operation on the keys or leases of a held namespace, and returns false.
+// routedHere rejects an operation on the data of a held namespace, and returns false.
 func (m *machine) routedHere(tenant, namespace uint32, r *record.Result) (bool, error) {
 	if namespace == 0 { // the counters of the system have no epoch
 		return true, nil
 	}
 	epoch, err := m.holdOf(tenant, namespace)
 	if epoch != 0 {
-		refuse(r, record.StatusHeld, "the keys and leases of the namespace are moving to another store; try again")
+		refuse(r, record.StatusHeld, "the data of the namespace is moving to another store; try again")
 	}
 	return err == nil && epoch == 0, err
 }
 
-// admitRouted rejects a transaction that mentions the keys of a held namespace. Comparisons and reads count too, because
+// admitRouted rejects a transaction that mentions the data of a held namespace. Comparisons and reads count too, because
 // their results would come from the wrong store.
 func (m *machine) admitRouted(t *record.Txn, r *record.Result) (bool, error) {
 	for i := range t.Compare {
@@ -126,50 +130,41 @@ func (m *machine) admitRouted(t *record.Txn, r *record.Result) (bool, error) {
 	return true, nil
 }
 
-// admitBarred rejects a list that puts a record which a held namespace cannot have. Healing is exempt, because the hold
-// of a restored region may have been released before the record was written.
-func (m *machine) admitBarred(op *record.Op, list []record.TxnOp, r *record.Result) (bool, error) {
+// admitSystem rejects a list that changes a system record of a held namespace.
+func (m *machine) admitSystem(shard uint32, list []record.TxnOp, r *record.Result) (bool, error) {
+	if shard != record.ShardSystem {
+		return true, nil
+	}
 	for i := range list {
-		if list[i].Type != record.TxnPut || op.Type == record.OpHeal {
+		op := &list[i]
+		if op.Type != record.TxnPut && op.Type != record.TxnDelete || op.Key.Kind.Row().Holding != record.PartlyRouted {
 			continue
 		}
-		what, err := m.barred(&list[i])
+		filter, err := m.holdOf(0, 0)
+		if err != nil || filter == 0 {
+			return err == nil, err
+		}
+		o, err := m.ownerOf(op)
 		if err != nil {
 			return false, err
 		}
-		if what != "" {
-			refuse(r, record.StatusSurvives, "the namespace survives the loss of its region, and %s are not supported there yet", what)
-			return false, nil
+		if filter&holdBit(o.Namespace) == 0 {
+			continue
+		}
+		if ok, err := m.routedHere(o.Tenant, o.Namespace, r); !ok {
+			return false, err
 		}
 	}
 	return true, nil
 }
 
-// barred describes the record of a put if a hold rejects it.
-func (m *machine) barred(put *record.TxnOp) (what string, err error) {
-	var o owner
-	switch put.Key.Kind.Row().Holding {
-	case record.Barred:
-		o = owner{tenant: put.Key.Tenant, namespace: put.Key.Namespace}
-	case record.PartlyBarred:
-		filter, err := m.holdOf(0, 0)
-		if err != nil || filter == 0 {
-			return "", err
-		}
-		if o = ownerOf(put.Key, put.Value); o.shared {
-			o.namespace, err = m.namespaceID(o.tenant, DefaultName)
-		}
-		if err != nil || filter&holdBit(o.namespace) == 0 {
-			return "", err
-		}
+// ownerOf returns the owner of the system record that an operation puts or deletes.
+func (m *machine) ownerOf(op *record.TxnOp) (Owner, error) {
+	if op.Type == record.TxnPut {
+		return OwnerOf(op.Key, op.Value), nil
 	}
-	if o.namespace == 0 {
-		return "", nil
-	}
-	if epoch, err := m.holdOf(o.tenant, o.namespace); err != nil || epoch == 0 {
-		return "", err
-	}
-	return cmp.Or(o.what, barredName(put.Key.Kind)), nil
+	stored, _, err := Get(m.kv, op.Key, 0)
+	return OwnerOf(op.Key, stored.Value), err
 }
 
 // byFederation reports whether a change only follows what other regions have decided.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,9 +12,9 @@ import (
 	"supercluster/region/record"
 )
 
-// This file finds the data that prevents a hold.
+// This file finds the regional data of a namespace, which moves with it to another store.
 
-// Holdable returns the error with which a new hold of a namespace would be rejected, or nil.
+// Holdable fails if a namespace that is not held has data which a hold would make unreachable.
 func Holdable(r Reader, tenant, namespace uint32) error {
 	row, found, err := r.Get(record.AppendCountersKey(nil, tenant, namespace))
 	if err != nil {
@@ -25,152 +26,118 @@ func Holdable(r Reader, tenant, namespace uint32) error {
 	if n, err := record.DecodeCounters(row); err != nil || n.Hold != 0 {
 		return err
 	}
-	var result record.Result
-	if err := checkHoldable(r, tenant, namespace, &result); err != nil {
-		return err
-	}
-	return result.Fault(&record.Op{Type: record.OpHold})
-}
-
-// checkHoldable rejects the hold of a namespace that has data which would be left behind.
-func checkHoldable(r Reader, tenant, namespace uint32, result *record.Result) error {
-	found, err := heldData(r, tenant, namespace)
-	if err != nil {
-		return err
-	}
-	system, err := heldSystemData(r, tenant, namespace)
-	if found = append(found, system...); err == nil && len(found) > 0 {
-		refuse(result, record.StatusNotEmpty, "the namespace has data that cannot move to another store yet: %s; delete it first",
-			strings.Join(found, ", "))
-	}
-	return err
-}
-
-func addOnce(list []string, what string) []string {
-	if slices.Contains(list, what) {
-		return list
-	}
-	return append(list, what)
-}
-
-// barredName returns what users call the records of a kind.
-func barredName(kind record.Kind) string {
-	if kind == record.KindKV {
-		return "keys"
-	}
-	return heldNames.Replace(kind.Row().Plural)
-}
-
-var heldNames = strings.NewReplacer("secret-values", "secrets", "vault-engines", "Vault mounts")
-
-func heldData(r Reader, tenant, namespace uint32) (found []string, err error) {
-	for _, kind := range record.Kinds() {
-		if h := kind.Row().Holding; h != record.Routed && h != record.Barred {
-			continue
+	var all []string
+	err = EachRouted(r, tenant, namespace, func(rec *record.Record) bool {
+		if what := RoutedName(rec); what != "" && !slices.Contains(all, what) {
+			all = append(all, what)
 		}
-		rng := record.Range{Shard: record.ShardData, Tenant: tenant, Namespace: namespace, Kind: kind, Scope: record.ScopeRegion}
-		err := eachLive(r, rng, 0, func(_, _ []byte) (bool, error) {
-			found = addOnce(found, barredName(kind))
-			return false, nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	leases, err := Leases(r, record.LeaseKey{Tenant: tenant, Namespace: namespace}, 1)
+		return true
+	})
+	leases, failed := Leases(r, record.LeaseKey{Tenant: tenant, Namespace: namespace}, 1)
 	if len(leases) > 0 {
-		found = append(found, "leases")
+		all = append(all, "leases")
 	}
-	return found, err
+	if err = cmp.Or(err, failed); err != nil || len(all) == 0 {
+		return err
+	}
+	return fault.New(fault.Conflict, "the namespace has data that would be left behind: %s; delete it first", strings.Join(all, ", "))
 }
 
-func heldSystemData(r Reader, tenant, namespace uint32) (found []string, err error) {
-	first, _, err := Get(r, namespaceKey(tenant, DefaultName), 0)
-	isDefault := uint32(first.Attributes.Flags) == namespace
+// RoutedRanges returns the ranges that contain the regional data of a namespace. Those of the system shard also have other
+// records; see OwnerOf.
+func RoutedRanges(tenant, namespace uint32) (all []record.Range) {
 	for _, kind := range record.Kinds() {
-		if err != nil || kind.Row().Holding != record.PartlyBarred {
-			continue
+		switch kind.Row().Holding {
+		case record.Routed:
+			all = append(all, record.Range{Shard: record.ShardData, Tenant: tenant, Namespace: namespace, Kind: kind, Scope: record.ScopeRegion})
+		case record.PartlyRouted:
+			all = append(all, record.Range{Kind: kind, Scope: record.ScopeRegion})
 		}
-		err = EachRecord(r, record.Range{Kind: kind, Scope: record.ScopeRegion}, 0, func(rec *record.Record) bool {
-			if o := ownerOf(rec.Key, rec.Value); o.tenant == tenant && (o.namespace == namespace || o.shared && isDefault) {
-				found = addOnce(found, o.what)
-			}
-			return true
-		})
 	}
-	return found, err
+	return all
 }
 
-// owner is the namespace that a record belongs to. It is zero for a system record that stays regional.
-type owner struct {
-	tenant, namespace uint32
-	// shared is set instead of namespace for a record that follows the tenant's namespace `default`.
-	shared bool
-	what   string
+// EachRouted calls fn with the regional data of a namespace until it returns false. A record is valid during the call.
+func EachRouted(r Reader, tenant, namespace uint32, fn func(*record.Record) bool) error {
+	more := true
+	for _, rng := range RoutedRanges(tenant, namespace) {
+		err := EachRecord(r, rng, 0, func(rec *record.Record) bool {
+			if o := OwnerOf(rec.Key, rec.Value); o.Tenant == tenant && o.Namespace == namespace {
+				more = fn(rec)
+			}
+			return more
+		})
+		if err != nil || !more {
+			return err
+		}
+	}
+	return nil
 }
+
+// RoutedName returns what users call a record of EachRouted, in the plural. It is empty for one that only accompanies others.
+func RoutedName(rec *record.Record) string {
+	name := rec.Key.Name
+	switch kind := rec.Key.Kind; {
+	case kind == record.KindKV:
+		return "keys"
+	case kind == record.KindSecretValue:
+		return ""
+	case kind == record.KindVaultEngine:
+		return "records of Vault's engines"
+	case kind == record.KindToken:
+		return "Vault and Consul tokens"
+	case kind != record.KindSetting:
+		return kind.Row().Plural
+	}
+	switch rest := OwnerOf(rec.Key, nil).Rest; {
+	case rest == "state" || rest == "vault/state" || rest == "consul/state": // these outlive the last object
+		return ""
+	case strings.HasPrefix(name, etcdSettings):
+		return "etcd users and roles"
+	case strings.HasPrefix(rest, "consul/"):
+		return "Consul ACLs"
+	}
+	return "Vault policies and login methods"
+}
+
+// Owner is the namespace with which a record moves. It is zero for a record that stays in its region.
+type Owner struct {
+	Tenant, Namespace uint32
+	// Rest is the part of the name of a setting that follows the IDs.
+	Rest string
+}
+
+// The prefixes of the settings whose names continue with the IDs of a tenant and a namespace.
+const (
+	etcdSettings  = "access/etcd/"
+	loginSettings = "access/logins/"
+)
 
 // The numbers of fields in supercluster.v1.
 const (
 	tokenTenantField    = 2  // StoredToken.tenant_id
-	tokenRegionsField   = 10 // StoredToken.regions
 	tokenGrantField     = 12 // StoredToken.grant
 	grantNamespaceField = 2  // StoredGrant.namespace_id
-	roleRegionsField    = 5  // Role.regions
-	bindingRegionsField = 8  // Binding.regions
+	grantInheritsField  = 8  // StoredGrant.inherits
 )
 
-// ownerOf returns the owner of a system record. docs/internals/formats.md describes their names.
-func ownerOf(k record.Key, value []byte) owner {
-	if k.Kind == record.KindSetting {
-		return settingOwner(k.Name)
-	}
-	if k.Kind == record.KindToken {
-		return tokenOwner(k.Name, value)
-	}
-	field, what := protowire.Number(roleRegionsField), "shared roles"
-	if k.Kind == record.KindBinding {
-		field, what = bindingRegionsField, "shared bindings"
-	}
-	if bytesField(value, field) == nil {
-		return owner{}
-	}
-	tenant, _ := cutID(k.Name)
-	return owner{tenant: tenant, shared: true, what: what}
-}
-
-func tokenOwner(name string, value []byte) owner {
-	if !strings.HasPrefix(name, "api/") {
-		return owner{}
-	}
-	tenant := numberField(value, tokenTenantField)
-	if grant := bytesField(value, tokenGrantField); grant != nil {
-		return owner{tenant: tenant, namespace: numberField(grant, grantNamespaceField), what: "Vault and Consul tokens"}
-	}
-	return owner{tenant: tenant, shared: bytesField(value, tokenRegionsField) != nil, what: "shared tokens"}
-}
-
-func settingOwner(name string) (o owner) {
-	if rest, ok := strings.CutPrefix(name, "access/shared/"); ok {
-		o.tenant, rest = cutID(rest)
-		o.shared, o.what = strings.HasPrefix(rest, "adopted/token/"), "shared tokens"
-		return o
-	}
-	rest, etcd := strings.CutPrefix(name, "access/etcd/")
-	rest, logins := strings.CutPrefix(rest, "access/logins/")
-	if !etcd && !logins {
-		return owner{}
-	}
-	o.tenant, rest = cutID(rest)
-	o.namespace, rest = cutID(rest)
+// OwnerOf returns the owner of a record. docs/internals/formats.md describes the names of system records.
+func OwnerOf(k record.Key, value []byte) (o Owner) {
 	switch {
-	case rest == "state" || rest == "vault/state" || rest == "consul/state": // these outlive the last object
-		return owner{}
-	case etcd:
-		o.what = "etcd users and roles"
-	case strings.HasPrefix(rest, "consul/"):
-		o.what = "Consul ACLs"
-	default:
-		o.what = "Vault policies and login methods"
+	case k.Kind.Row().Holding == record.Routed:
+		return Owner{Tenant: k.Tenant, Namespace: k.Namespace}
+	case k.Kind == record.KindToken && strings.HasPrefix(k.Name, "api/"):
+		// A token that inherits the roles of its parent means nothing in another region.
+		if grant := bytesField(value, tokenGrantField); grant != nil && numberField(grant, grantInheritsField) == 0 {
+			return Owner{Tenant: numberField(value, tokenTenantField), Namespace: numberField(grant, grantNamespaceField)}
+		}
+	case k.Kind == record.KindSetting:
+		for _, prefix := range [...]string{etcdSettings, loginSettings} {
+			if rest, ok := strings.CutPrefix(k.Name, prefix); ok {
+				o.Tenant, rest = cutID(rest)
+				o.Namespace, o.Rest = cutID(rest)
+			}
+		}
 	}
 	return o
 }

@@ -57,12 +57,12 @@ func TestHold_Epochs(t *testing.T) {
 func TestHold_KeysBelongElsewhere(t *testing.T) {
 	w := holdWorld(t)
 	for what, ops := range map[string][2]record.Op{
-		"keys":             {keyTxn(putKey("a", 1, 0)), keyTxn(deleteKeys("a"))},
 		"leases":           {grantOp(7, 5, false), revokeOp(7)},
 		"sessions, leases": {sessionOp("s", false, 0), endSessionOp("s")},
 	} {
 		w.take(t, ops[0])
-		w.refused(t, holdOp(1, 1, false), record.StatusNotEmpty, ": "+what+";")
+		w.refused(t, holdOp(1, 1, false), record.StatusNotEmpty, "has leases")
+		w.wantUnholdable(t, 1, what)
 		w.take(t, ops[1])
 	}
 	w.ok(t, "put event:e 1")
@@ -87,7 +87,7 @@ func TestHold_KeysBelongElsewhere(t *testing.T) {
 	w.key(t, "a")
 }
 
-func TestHold_BarredRecords(t *testing.T) {
+func TestHold_RoutedRecords(t *testing.T) {
 	token := record.Key{Kind: record.KindToken, Scope: record.ScopeRegion, Name: "api/a"}
 	data := func(kind record.Kind) record.Key {
 		return record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 2, Kind: kind, Scope: record.ScopeRegion, Name: "a"}
@@ -99,24 +99,23 @@ func TestHold_BarredRecords(t *testing.T) {
 		key       record.Key
 		value     proto.Message
 	}{
+		{"keys", 2, data(record.KindKV), nil},
 		{"secrets", 2, data(record.KindSecret), nil},
-		{"secrets", 2, data(record.KindSecretValue), nil},
+		{"", 2, data(record.KindSecretValue), nil},
 		{"certificates", 2, data(record.KindCertificate), nil},
-		{"Vault mounts", 2, data(record.KindVaultEngine), nil},
+		{"records of Vault's engines", 2, data(record.KindVaultEngine), nil},
+		{"", 2, rbac.SettingKey(rbac.RealmName(1, 2, "vault") + "state"), nil},
 		{"Vault policies and login methods", 2, rbac.SettingKey(rbac.RealmName(1, 2, "vault") + "policy/a"), nil},
 		{"Consul ACLs", 2, rbac.SettingKey(rbac.RealmName(1, 2, "consul") + "policy/a"), nil},
 		{"etcd users and roles", 2, rbac.SettingKey("access/etcd/1/2/user/a"), nil},
 		{"Vault and Consul tokens", 2, token, &pb.StoredToken{TenantId: 1, Grant: &pb.StoredGrant{Api: "vault", NamespaceId: 2}}},
-		{"shared tokens", 1, token, &pb.StoredToken{TenantId: 1, Regions: regions}},
-		{"shared tokens", 1, rbac.Item{Tenant: 1, Type: rbac.ItemToken, Name: "a@eu"}.Key(), nil},
-		{"shared roles", 1, rbac.Key(record.KindRole, 1, "a"), &pb.Role{Name: "a", Regions: regions}},
-		{"shared bindings", 1, rbac.Key(record.KindBinding, 1, "a"), &pb.Binding{Name: "a", Regions: regions}},
+		{"an heir", 0, token, &pb.StoredToken{TenantId: 1, Grant: &pb.StoredGrant{Api: "vault", NamespaceId: 2, Inherits: true}}},
+		{"a shared token", 0, token, &pb.StoredToken{TenantId: 1, Regions: regions}},
 		{"a local token", 0, token, &pb.StoredToken{TenantId: 1}},
 		{"another tenant's token", 0, token, &pb.StoredToken{TenantId: 2, Regions: regions}},
 		{"a local role", 0, rbac.Key(record.KindRole, 1, "a"), &pb.Role{Name: "a"}},
 		{"a link", 0, rbac.Item{Tenant: 1, Type: rbac.ItemLink, Name: "ab"}.Key(), nil},
 		{"an issuer", 0, rbac.SettingKey(rbac.IssuerPrefix + "a"), nil},
-		{"an empty realm", 0, rbac.SettingKey(rbac.RealmName(1, 2, "vault") + "state"), nil},
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			value, err := proto.Marshal(c.value)
@@ -132,19 +131,45 @@ func TestHold_BarredRecords(t *testing.T) {
 				return
 			}
 			w.take(t, put, holdOp(3-c.namespace, 1, false), put)
-			w.refused(t, holdOp(c.namespace, 1, false), record.StatusNotEmpty, ": "+c.what+";")
-			if err := state.Holdable(w.kv, 1, c.namespace); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), c.what) {
-				t.Errorf("Holdable returned %v", err)
-			}
-			w.take(t, remove)
-			if err := state.Holdable(w.kv, 1, c.namespace); err != nil {
-				t.Errorf("Holdable returned %v without the record", err)
-			}
+			w.wantUnholdable(t, c.namespace, c.what)
 			w.take(t, holdOp(c.namespace, 1, false))
-			w.refused(t, put, record.StatusSurvives, "its region, and "+c.what+" are not supported there yet")
-			w.take(t, holdOp(c.namespace, 1, true), put)
+			w.refused(t, put, record.StatusHeld, "another store")
+			w.refused(t, remove, record.StatusHeld, "another store")
+			w.take(t, transferOp(c.namespace, 1, remove.Txn.Then[0], record.Lineage{}), holdOp(c.namespace, 1, true))
+			w.wantUnholdable(t, c.namespace, "")
+			w.take(t, put, remove)
 		})
 	}
+}
+
+// wantUnholdable checks which data Holdable names, if any.
+func (w *replica) wantUnholdable(t *testing.T, namespace uint32, what string) {
+	t.Helper()
+	err := state.Holdable(w.kv, 1, namespace)
+	if (err == nil) != (what == "") || err != nil && !(fault.Is(err, fault.Conflict) && strings.Contains(err.Error(), ": "+what+";")) {
+		t.Errorf("Holdable returned %v, want %q", err, what)
+	}
+}
+
+func transferOp(namespace uint32, epoch uint64, op record.TxnOp, l record.Lineage) record.Op {
+	return record.Op{
+		Type: record.OpTransfer, Txn: &record.Txn{Shard: op.Key.Shard, Then: []record.TxnOp{op}},
+		Transfer: &record.Transfer{Tenant: 1, Namespace: namespace, Epoch: epoch, Lineages: []record.Lineage{l}},
+	}
+}
+
+func TestTransfer_KeepsLineages(t *testing.T) {
+	w := holdWorld(t)
+	w.take(t, holdOp(1, 5, false))
+	from := record.Lineage{CreateRevision: 900, Version: 7}
+	w.refused(t, transferOp(1, 4, putKey("a", 1, 0), from), record.StatusStale, "epoch 5")
+	w.refused(t, transferOp(2, 0, putKey("a", 1, 0), from), record.StatusInvalid, "of its namespace")
+	w.refused(t, transferOp(1, 5, mustParse(t, "put config:c 1").Txn.Then[0], from), record.StatusInvalid, "regional records")
+	w.take(t, transferOp(1, 5, putKey("a", 1, 0), from), holdOp(1, 5, true), keyTxn(putKey("a", 2, 0)))
+	if got := w.key(t, "a"); got.CreateRevision != 900 || got.Version != 8 || got.ModifyRevision != 902 {
+		t.Errorf("the key is %+v", got)
+	}
+	w.refused(t, transferOp(1, 5, putKey("a", 1, 0), from), record.StatusStale, "epoch 0")
 }
 
 // A command that has passed the API's checks before the hold arrives must still fail.

@@ -87,7 +87,7 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	if ok, err := m.writable(list, r); err != nil || !ok {
 		return err
 	}
-	if ok, err := m.admitBarred(op, list, r); !ok {
+	if ok, err := m.admitSystem(t.Shard, list, r); !ok {
 		return err
 	}
 	if m.plan.extended {

@@ -520,7 +520,9 @@ type RetireRegionRequest struct {
 	// Proceeds although services or records would be lost.
 	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	// Runs the checks and changes nothing.
-	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Also moves the keys, secrets and the data of the Vault, Consul and etcd APIs that exist only in this region.
+	MoveData      bool `protobuf:"varint,5,opt,name=move_data,json=moveData,proto3" json:"move_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -579,6 +581,13 @@ func (x *RetireRegionRequest) GetForce() bool {
 func (x *RetireRegionRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *RetireRegionRequest) GetMoveData() bool {
+	if x != nil {
+		return x.MoveData
 	}
 	return false
 }
@@ -647,7 +656,9 @@ type MoveProgress struct {
 	// The shared tokens, roles and bindings that get the new home.
 	Access []*SharedRecords `protobuf:"bytes,20,rep,name=access,proto3" json:"access,omitempty"`
 	// The shared tokens, roles, bindings and certificates that do not.
-	AccessLeft    []*SharedRecords `protobuf:"bytes,21,rep,name=access_left,json=accessLeft,proto3" json:"access_left,omitempty"`
+	AccessLeft []*SharedRecords `protobuf:"bytes,21,rep,name=access_left,json=accessLeft,proto3" json:"access_left,omitempty"`
+	// The regional records that move to another store: with `move_data`, or when `survive` changes.
+	Data          []*RecordCount `protobuf:"bytes,22,rep,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -748,6 +759,13 @@ func (x *MoveProgress) GetAccess() []*SharedRecords {
 func (x *MoveProgress) GetAccessLeft() []*SharedRecords {
 	if x != nil {
 		return x.AccessLeft
+	}
+	return nil
+}
+
+func (x *MoveProgress) GetData() []*RecordCount {
+	if x != nil {
+		return x.Data
 	}
 	return nil
 }
@@ -1348,14 +1366,15 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"P\n" +
 	"\x13AdoptRegionResponse\x129\n" +
-	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\"\x82\x01\n" +
+	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\"\x9f\x01\n" +
 	"\x13RetireRegionRequest\x12!\n" +
 	"\x06region\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x06region\x12\x19\n" +
 	"\x02to\x18\x02 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x02to\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"Q\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x1b\n" +
+	"\tmove_data\x18\x05 \x01(\bR\bmoveData\"Q\n" +
 	"\x14RetireRegionResponse\x129\n" +
-	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\"\xf6\x03\n" +
+	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\"\xa8\x04\n" +
 	"\fMoveProgress\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\bR\x04done\x12\x18\n" +
 	"\awaiting\x18\x02 \x01(\tR\awaiting\x12?\n" +
@@ -1370,7 +1389,8 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x10paused_rotations\x18\v \x03(\v2\x1c.supercluster.v1.RecordCountR\x0fpausedRotations\x126\n" +
 	"\x06access\x18\x14 \x03(\v2\x1e.supercluster.v1.SharedRecordsR\x06access\x12?\n" +
 	"\vaccess_left\x18\x15 \x03(\v2\x1e.supercluster.v1.SharedRecordsR\n" +
-	"accessLeft\"\x7f\n" +
+	"accessLeft\x120\n" +
+	"\x04data\x18\x16 \x03(\v2\x1c.supercluster.v1.RecordCountR\x04data\"\x7f\n" +
 	"\rSharedRecords\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
@@ -1499,29 +1519,30 @@ var file_supercluster_v1_move_proto_depIdxs = []int32{
 	12, // 8: supercluster.v1.MoveProgress.paused_rotations:type_name -> supercluster.v1.RecordCount
 	10, // 9: supercluster.v1.MoveProgress.access:type_name -> supercluster.v1.SharedRecords
 	10, // 10: supercluster.v1.MoveProgress.access_left:type_name -> supercluster.v1.SharedRecords
-	0,  // 11: supercluster.v1.MoveCall.action:type_name -> supercluster.v1.MoveCall.Action
-	21, // 12: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
-	22, // 13: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
-	16, // 14: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
-	17, // 15: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
-	18, // 16: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
-	23, // 17: supercluster.v1.MoveReport.secret_vote:type_name -> supercluster.v1.AdoptionStep
-	19, // 18: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
-	24, // 19: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	24, // 20: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	3,  // 21: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
-	5,  // 22: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
-	7,  // 23: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
-	1,  // 24: supercluster.v1.MoveService.SetSurvival:input_type -> supercluster.v1.SetSurvivalRequest
-	4,  // 25: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
-	6,  // 26: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
-	8,  // 27: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
-	2,  // 28: supercluster.v1.MoveService.SetSurvival:output_type -> supercluster.v1.SetSurvivalResponse
-	25, // [25:29] is the sub-list for method output_type
-	21, // [21:25] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	12, // 11: supercluster.v1.MoveProgress.data:type_name -> supercluster.v1.RecordCount
+	0,  // 12: supercluster.v1.MoveCall.action:type_name -> supercluster.v1.MoveCall.Action
+	21, // 13: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
+	22, // 14: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
+	16, // 15: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
+	17, // 16: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
+	18, // 17: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
+	23, // 18: supercluster.v1.MoveReport.secret_vote:type_name -> supercluster.v1.AdoptionStep
+	19, // 19: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
+	24, // 20: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	24, // 21: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	3,  // 22: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
+	5,  // 23: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
+	7,  // 24: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
+	1,  // 25: supercluster.v1.MoveService.SetSurvival:input_type -> supercluster.v1.SetSurvivalRequest
+	4,  // 26: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
+	6,  // 27: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
+	8,  // 28: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
+	2,  // 29: supercluster.v1.MoveService.SetSurvival:output_type -> supercluster.v1.SetSurvivalResponse
+	26, // [26:30] is the sub-list for method output_type
+	22, // [22:26] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_move_proto_init() }

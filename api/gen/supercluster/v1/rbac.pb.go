@@ -930,7 +930,9 @@ type StoredGrant struct {
 	// True for a credential that can only be exchanged for a token, such as a secret ID.
 	Unusable bool `protobuf:"varint,12,opt,name=unusable,proto3" json:"unusable,omitempty"`
 	// The token itself, if its API returns it again.
-	Sealed        *SealedKey `protobuf:"bytes,13,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	Sealed *SealedKey `protobuf:"bytes,13,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	// Set if the parent is a token of another store: the ID of its region, a slash, and that region's history.
+	ParentRegion  string `protobuf:"bytes,14,opt,name=parent_region,json=parentRegion,proto3" json:"parent_region,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1054,6 +1056,13 @@ func (x *StoredGrant) GetSealed() *SealedKey {
 		return x.Sealed
 	}
 	return nil
+}
+
+func (x *StoredGrant) GetParentRegion() string {
+	if x != nil {
+		return x.ParentRegion
+	}
+	return ""
 }
 
 // Token describes a token without its secret.
@@ -2621,7 +2630,7 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\aregions\x18\n" +
 	" \x03(\tR\aregions\x124\n" +
 	"\x06shared\x18\v \x01(\v2\x1c.supercluster.v1.SharedTokenR\x06shared\x122\n" +
-	"\x05grant\x18\f \x01(\v2\x1c.supercluster.v1.StoredGrantR\x05grant\"\xf9\x02\n" +
+	"\x05grant\x18\f \x01(\v2\x1c.supercluster.v1.StoredGrantR\x05grant\"\x9e\x03\n" +
 	"\vStoredGrant\x12\x10\n" +
 	"\x03api\x18\x01 \x01(\tR\x03api\x12!\n" +
 	"\fnamespace_id\x18\x02 \x01(\rR\vnamespaceId\x12\x1a\n" +
@@ -2636,7 +2645,8 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	" \x01(\x04R\fownerCreated\x12\x18\n" +
 	"\adetails\x18\v \x01(\fR\adetails\x12\x1a\n" +
 	"\bunusable\x18\f \x01(\bR\bunusable\x122\n" +
-	"\x06sealed\x18\r \x01(\v2\x1a.supercluster.v1.SealedKeyR\x06sealed\"\xd1\x03\n" +
+	"\x06sealed\x18\r \x01(\v2\x1a.supercluster.v1.SealedKeyR\x06sealed\x12#\n" +
+	"\rparent_region\x18\x0e \x01(\tR\fparentRegion\"\xd1\x03\n" +
 	"\x05Token\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
