@@ -179,7 +179,7 @@ func (c *command) enable(ctx context.Context) error {
 		return err
 	}
 	c.describe(&pb.Group{Members: members, Witness: witness})
-	if r, err := c.serving(); err == nil && sameMembers(r.doc.GetGroup(), members, witness) && r.current().namespaces[c.ns].State != stateOff {
+	if r, err := c.serving(); err == nil && sameMembers(r.members(), members, witness) && r.current().namespaces[c.ns].State != stateOff {
 		return c.begin(ctx, r, stateEnabling)
 	}
 	if err := cmp.Or(c.checkHomes(), c.checkRegions(ctx, members), c.count()); err != nil || c.req.GetDryRun() {
@@ -189,7 +189,7 @@ func (c *command) enable(ctx context.Context) error {
 		return err
 	}
 	r, err := c.serving()
-	if err != nil || !sameMembers(r.doc.GetGroup(), members, witness) {
+	if err != nil || !sameMembers(r.members(), members, witness) {
 		return waiting("the replica of the group is starting: %v", cmp.Or(err, error(errChanged)))
 	}
 	if err := c.share(ctx, r); err != nil {
@@ -389,7 +389,7 @@ func (c *command) await(ctx context.Context) error {
 		c.resp.Home = c.home.Name
 		return c.count()
 	}
-	c.describe(r.doc.GetGroup())
+	c.describe(r.members())
 	if _, zone := roster.SplitZone(r.store.Leader()); zone != s.Home {
 		if time.Since(time.UnixMicro(int64(s.ID))) < leaderWithin {
 			return waiting("region %s is becoming the leader", c.name(s.Home))

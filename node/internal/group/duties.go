@@ -138,7 +138,7 @@ func (c *change) hasAll() bool {
 // holdEverywhere has all regions of the tenant hold the namespace, and returns their highest revision.
 func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error) {
 	members := membersOf(c.federation, c.space.Tenant)
-	for _, id := range c.doc.GetGroup().GetMembers() {
+	for _, id := range c.members().GetMembers() {
 		if !slices.Contains(members, idOf(id)) {
 			err = fault.New(fault.Busy, "the group has not been introduced to region %s", c.host.name(id))
 		}

@@ -14,7 +14,7 @@ func (c *command) prefer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(c.checkLeader(r.doc.GetGroup().GetMembers(), r.doc.GetGroup().GetWitness()), c.count()); err != nil {
+	if err := cmp.Or(c.checkLeader(r.members().GetMembers(), r.members().GetWitness()), c.count()); err != nil {
 		return err
 	}
 	all, err := r.fresh(ctx)

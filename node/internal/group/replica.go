@@ -134,7 +134,7 @@ func (r *replica) federate(id *ca.Identity, node string) (*ca.Issuer, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Identity.Group = r.doc.GetGroup()
+	cfg.Identity.Group = r.members()
 	f, err := federation.New(cfg)
 	if err != nil {
 		return nil, err

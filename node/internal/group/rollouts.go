@@ -27,7 +27,7 @@ func (r *replica) judge() string {
 	alive := r.store.Alive()
 	for _, member := range []string{r.current().preferred, leads} {
 		for _, node := range alive {
-			if _, zone := roster.SplitZone(node); zone == member && zone != r.doc.GetGroup().GetWitness() {
+			if _, zone := roster.SplitZone(node); zone == member && zone != r.members().GetWitness() {
 				return node
 			}
 		}
