@@ -67,7 +67,14 @@ func (p providerAccess) isOwnServer(to netip.AddrPort) bool {
 // readProviderSecret returns the credentials of a provider once the audit log has recorded their use.
 func (p providerAccess) readProviderSecret(ctx context.Context, actor string, ref registry.Ref) (*pb.SecretValue, error) {
 	v := p.live.View()
-	value, _, err := p.values.Read(ctx, v, ref, 0)
+	values := p.values
+	if host := p.gated.later.group; host != nil && v.Hold(ref.NamespaceKey) != 0 {
+		var err error
+		if values, err = host.Secrets(ref.NamespaceKey); err != nil {
+			return nil, err
+		}
+	}
+	value, _, err := values.Read(ctx, values.Views().View(), ref, 0)
 	if err != nil || p.audit == nil {
 		return value, err
 	}

@@ -57,6 +57,8 @@ type env struct {
 	observed health.Views
 	// gated is region for the features that serve clients.
 	gated gatedRegion
+	// host is set if region is a replica of the group. Only region, live and the process are then set here.
+	host *env
 }
 
 // late has the components that are called by features on which they depend themselves. Its fields are set while the features

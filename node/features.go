@@ -39,7 +39,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	replicas, secretReplication := newSecretReplication(e, keys, peers)
 	controller, drains := newDrains(e, proxies, peers, later, auditLog)
 	runner, stagedRollouts := newRollouts(e, proxies, later)
-	host, hosting := newGroupHost(e, peers, runner)
+	host, hosting := newGroupHost(e, peers, runner, keys, groupServices(e, checker, auditLog, api))
 	*later = late{ring: keys.ring, xds: proxies, drains: controller, federation: peers, sharing: sender, replicas: replicas, group: host}
 
 	features := []feature{
@@ -63,14 +63,14 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		newOverrides(e),
 		task("virtual addresses", readdress.Task{Region: e.region, Views: e.live, Log: p.telemetry.Log()}.Run),
 		newSecretRotation(e, keys, replicas, checker, auditLog),
-		newAuthentication(e, peers),
+		newAuthentication(e, peers, api),
 		newDiscovery(e, keys.store, checker, auditLog),
 		dnsServer,
 		xdsServer,
 		healthChecks, // after the slow features, because TTLs run from here and heartbeats need the API
 		stagedRollouts,
 		drains,
-		newACME(e, keys.envelope, checker),
+		newACME(e, keys.envelope, checker, nil),
 		newTokens(e, api), // before the API, so that `rbac init` works as soon as the node is ready
 		task("metrics export", p.telemetry.ExportMetrics),
 		newAPIListeners(p, api, keys.ring),

@@ -16,7 +16,9 @@ import (
 )
 
 // newGroupHost creates the host of this server's replica of the group. It is nil without federation.
-func newGroupHost(e env, peers *federation.Federation, runner *rollouts.Runner) (*group.Host, feature) {
+func newGroupHost(
+	e env, peers *federation.Federation, runner *rollouts.Runner, keys encryption, services func(group.Base) (group.Services, error),
+) (*group.Host, feature) {
 	if peers == nil {
 		return nil, feature{}
 	}
@@ -25,6 +27,7 @@ func newGroupHost(e env, peers *federation.Federation, runner *rollouts.Runner) 
 		Dir: filepath.Join(c.DataDir, region.GroupDir), Consent: c.Federation.HostGroup, Node: c.Node, Address: e.federationAddress(),
 		NeverVotes: roster.Role(c.Role) == roster.Replica, Version: e.version, Etcd: e.etcdURL(),
 		Identity: e.identity, Region: e.region, Views: e.live, Federation: peers, Rollouts: runner, Log: e.log("group"),
+		Ring: keys.ring, Data: keys.data(e), Services: services,
 		Credentials: func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error) {
 			return addCredentials(id, c.Node, cfg)
 		},
@@ -34,6 +37,8 @@ func newGroupHost(e env, peers *federation.Federation, runner *rollouts.Runner) 
 		err:   host.Measure(e.meter("group")),
 		parts: []lifecycle.Part{{Name: "group", Run: host.Run, StopWithin: 30 * time.Second}},
 		rpcs:  rpcs{noderpc.GroupConsent: host.HandleConsent},
-		api:   func(c *server.Config) { c.Survival, c.Group, c.Rejoins = host, host, rejoins },
+		api: func(c *server.Config) {
+			c.Survival, c.Group, c.Rejoins, c.SecretParts.RekeyGroup = host, host, rejoins, host.Rekey
+		},
 	}
 }

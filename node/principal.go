@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/hex"
 
 	"supercluster/api/authn"
 	"supercluster/api/server"
@@ -9,22 +10,25 @@ import (
 	"supercluster/federation"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/registry/access"
+	"supercluster/registry/rbac"
 )
 
 // newAuthentication identifies the callers of the API, and refreshes the keys of JWT issuers.
-func newAuthentication(e env, peers *federation.Federation) feature {
+func newAuthentication(e env, peers *federation.Federation, api *pendingAPI) feature {
 	issuers, err := sso.NewVerifier(sso.Config{Policy: e.policy, Log: e.log("sso"), Meter: e.meter("sso")})
 	return feature{
 		parts: []lifecycle.Part{{Name: "issuer keys", Run: issuers.Run}},
 		api: func(c *server.Config) {
-			c.Issuers, c.Principal, c.ForwardedRole = issuers, e.principal(issuers, peers), e.forwardedRole()
+			c.Issuers, c.Principal, c.ForwardedRole = issuers, e.principal(issuers, peers, api), e.forwardedRole()
 		},
 		err: err,
 	}
 }
 
 // principal returns the function that authenticates callers. A token, if there is one, decides.
-func (e env) principal(issuers *sso.Verifier, peers *federation.Federation) func(context.Context) (access.Principal, error) {
+func (e env) principal(
+	issuers *sso.Verifier, peers *federation.Federation, api *pendingAPI,
+) func(context.Context) (access.Principal, error) {
 	failures, err := authn.NewFailures(e.telemetry.Meter("api"))
 	if err != nil {
 		failures = nil // server.New creates the same metric and reports the error
@@ -39,7 +43,16 @@ func (e env) principal(issuers *sso.Verifier, peers *federation.Federation) func
 		JWT:      issuers.Authenticate,
 	}
 	if peers != nil {
-		tokens.Check = peers.CheckToken
+		self := hex.EncodeToString(e.identity.RegionID[:])
+		tokens.Check = func(policy *rbac.Policy, t *rbac.Token) error {
+			if id := policy.RegionID(); id != "" && id != self {
+				return nil // a restore of the region leaves the tokens of the group alone
+			}
+			return peers.CheckToken(policy, t)
+		}
+		tokens.Locate = func(ctx context.Context, token string, latest bool) (*rbac.Policy, *rbac.Token, error) {
+			return api.server.LocateToken(ctx, token, latest)
+		}
 	}
 	return tokens.Or(e.withoutToken(failures, peers))
 }

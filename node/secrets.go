@@ -6,6 +6,7 @@ import (
 
 	"supercluster/api/server"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/global/transfer"
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
@@ -21,6 +22,11 @@ type encryption struct {
 	ring     *keyring.Ring
 	store    *store.Store  // for secrets
 	envelope *envelope.Key // for the keys of certificates, and the secrets of webhooks
+}
+
+// data returns the store of the region with its keys.
+func (k encryption) data(e env) transfer.Store {
+	return transfer.Store{Region: e.region, View: e.live.View, Secrets: k.store, Envelope: k.envelope}
 }
 
 // newKeyRing creates the key ring and the store of secrets.

@@ -11,7 +11,6 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
-	"supercluster/registry"
 	"supercluster/secrets/replica"
 	"supercluster/secrets/rotation"
 )
@@ -22,7 +21,7 @@ func newSecretRotation(e env, keys encryption, replicas *replica.Runner, checker
 	runner, err := rotation.New(rotation.Config{
 		Region: e.region, View: e.live.View, Store: keys.store, Copies: replicas,
 		Audit: func(ctx context.Context, event rotation.Event) error {
-			return auditRotation(ctx, auditLog, e.live.View(), event)
+			return auditRotation(ctx, auditLog, e.tenantUID(event.Secret.Tenant), event)
 		},
 		Sealed:  func(ctx context.Context) *fault.Error { return keys.ring.Status(ctx).Sealed },
 		Version: e.version, Paused: e.config.Webhooks.Paused, AllowLinkLocal: e.config.Health.AllowLinkLocal, IsServer: checker.IsServer,
@@ -32,7 +31,7 @@ func newSecretRotation(e env, keys encryption, replicas *replica.Runner, checker
 	reaper := vaultengines.Reaper{
 		Engines: engines, Region: e.region, Log: e.log("leases"), Meter: e.meter("leases"),
 		Audit: func(entry *audit.Entry) {
-			entry.RequestID = core.MintRequestID()
+			entry.RequestID, entry.TenantUID = core.MintRequestID(), e.tenantUID(entry.Tenant)
 			if auditLog != nil {
 				auditLog.Record(entry)
 			}
@@ -51,14 +50,13 @@ func newSecretRotation(e env, keys encryption, replicas *replica.Runner, checker
 	}
 }
 
-func auditRotation(ctx context.Context, log *audit.Log, view *registry.View, event rotation.Event) error {
+func auditRotation(ctx context.Context, log *audit.Log, tenantUID string, event rotation.Event) error {
 	if log == nil {
 		return nil
 	}
-	tenant, _ := view.Tenant(event.Secret.Tenant)
 	e := audit.Entry{
 		Actor: rotation.Actor, Method: event.Method, Verb: string(event.Verb), Kind: record.KindSecret.Name(),
-		Tenant: event.Secret.Tenant, TenantUID: tenant.GetUid(), Namespace: event.Secret.Namespace, Names: []string{event.Secret.Name},
+		Tenant: event.Secret.Tenant, TenantUID: tenantUID, Namespace: event.Secret.Namespace, Names: []string{event.Secret.Name},
 		Outcome: audit.OutcomeOK, Reason: event.Reason, Revision: event.Revision, RequestID: core.MintRequestID(),
 	}
 	if event.Started {

@@ -10,6 +10,7 @@ import (
 	"encoding/asn1"
 	"encoding/pem"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -33,6 +34,11 @@ type CertificateView = RecordView[*pb.TLSCertificate]
 // Certificate finds a certificate of a namespace.
 func (v *View) Certificate(in NamespaceKey, name string) (*CertificateView, bool) {
 	return findPolicy[*CertificateView](v, record.KindCertificate, in.Tenant, in.Namespace, name)
+}
+
+// Certificates lists the certificates of a namespace.
+func (v *View) Certificates(in NamespaceKey) iter.Seq[*CertificateView] {
+	return policies[*CertificateView](v, record.KindCertificate, in.Tenant, in.Namespace)
 }
 
 // certificateKind is the kind of records that hold a private key. Only the view and a rollback have it, encrypted.
@@ -187,7 +193,7 @@ func sealKey(v *View, m *pb.TLSCertificate, w Write) error {
 	if err := fitsKey(m.GetChain(), m.GetKey()); err != nil {
 		return err
 	}
-	s, err := w.Secrets.Seal(sealedFor(at, m), []byte(m.GetKey()), w.NewID)
+	s, err := w.Secrets.Seal(SealedFor(at, m), []byte(m.GetKey()), w.NewID)
 	m.Key, m.Sealed = "", &pb.SealedKey{Key: s.Key, DataKey: s.DataKey, Data: s.Data}
 	return err
 }
@@ -332,7 +338,7 @@ func SecretProblems(v *View, key *envelope.Key) (problems []string) {
 	for tenant := range v.Tenants() {
 		for namespace := range v.Namespaces(tenant.GetName()) {
 			in := NamespaceKey{Tenant: tenant.GetName(), Namespace: namespace.GetName()}
-			for c := range policies[*CertificateView](v, record.KindCertificate, in.Tenant, in.Namespace) {
+			for c := range v.Certificates(in) {
 				cause := decryptionFailure(key, in, c.Message)
 				if cause == "" {
 					continue

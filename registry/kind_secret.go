@@ -184,7 +184,7 @@ func (v *View) ExpiredSecrets(now time.Time) iter.Seq[Ref] {
 			for ns := range v.Namespaces(tenant.GetName()) {
 				in := NamespaceKey{tenant.GetName(), ns.GetName()}
 				c, ok := v.contents(in.Tenant, in.Namespace)
-				if !ok {
+				if !ok || c.hold != 0 {
 					continue
 				}
 				tree.Of(c.targets).Ascend(prefix, func(at string, _ struct{}) bool {

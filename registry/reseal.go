@@ -71,7 +71,7 @@ func Reseal(k *envelope.Key, ref Ref, r *record.Record, random envelope.Random) 
 		proto.Message
 		GetSealed() *pb.SealedKey
 	} = certificate
-	name := func() string { return sealedFor(ref.NamespaceKey, certificate) }
+	name := func() string { return SealedFor(ref.NamespaceKey, certificate) }
 	if ref.Kind == record.KindWebhook {
 		m, name = webhook, func() string { return webhookSealedFor(webhook) }
 	}
@@ -150,8 +150,8 @@ func canSeal(k *envelope.Key) error {
 	return nil
 }
 
-// sealedFor distinguishes certificates with ACME settings, because their plaintext has another format.
-func sealedFor(in NamespaceKey, m *pb.TLSCertificate) string {
+// SealedFor returns the name for which the key of a certificate is encrypted. With ACME settings, the plaintext has another format.
+func SealedFor(in NamespaceKey, m *pb.TLSCertificate) string {
 	kind := "certificate"
 	if m.GetAcme() != nil {
 		kind = "acme"
@@ -161,7 +161,7 @@ func sealedFor(in NamespaceKey, m *pb.TLSCertificate) string {
 
 func openSecrets(k *envelope.Key, in NamespaceKey, m *pb.TLSCertificate) (*pb.StoredACMESecrets, error) {
 	s, secrets := m.GetSealed(), &pb.StoredACMESecrets{}
-	plain, err := k.Open(sealedFor(in, m), envelope.Sealed{Key: s.GetKey(), DataKey: s.GetDataKey(), Data: s.GetData()})
+	plain, err := k.Open(SealedFor(in, m), envelope.Sealed{Key: s.GetKey(), DataKey: s.GetDataKey(), Data: s.GetData()})
 	switch {
 	case err != nil:
 		why, _ := fault.As(err)
@@ -187,7 +187,7 @@ func SealACME(k *envelope.Key, state acmespec.State, random envelope.Random) (*p
 		return nil, err
 	}
 	m := proto.CloneOf(state.Certificate)
-	s, err := k.Seal(sealedFor(NamespaceOf(m.GetTenant(), m.GetNamespace()), m), plain, random)
+	s, err := k.Seal(SealedFor(NamespaceOf(m.GetTenant(), m.GetNamespace()), m), plain, random)
 	m.Sealed = &pb.SealedKey{Key: s.Key, DataKey: s.DataKey, Data: s.Data}
 	return m, err
 }

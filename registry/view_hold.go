@@ -1,9 +1,11 @@
 package registry
 
 import (
+	"encoding/hex"
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 
@@ -16,6 +18,18 @@ func (v *View) Hold(in NamespaceKey) uint64 {
 		return c.hold
 	}
 	return 0
+}
+
+// HasHolds reports whether this store holds any namespace.
+func (v *View) HasHolds() bool { return v.holds > 0 }
+
+// HoldAt is Hold for the namespace of a key.
+func (v *View) HoldAt(k record.Key) uint64 {
+	if v.holds == 0 {
+		return 0
+	}
+	in, _ := v.NamespaceNamed(k.Tenant, k.Namespace)
+	return v.Hold(in)
 }
 
 // PeersWithGroup reports whether another region is a group.
@@ -33,6 +47,23 @@ func (v *View) Group(id [16]byte) (*RegionView, bool) {
 		return r, true
 	}
 	return nil, false
+}
+
+// CheckKeyHolders fails unless this store is a group, and some regions are members that can decrypt its secrets.
+func (v *View) CheckKeyHolders(regions []string) error {
+	self, _ := v.RegionAt(record.ScopeRegion)
+	for _, name := range regions {
+		if region, known := v.RegionNamed(name); known && !HoldsKeys(self.Region.GetGroup(), hex.EncodeToString(region.ID[:])) {
+			return fault.Field("regions", "names region %q, but the namespace survives its region, and only the regions that store it "+
+				"get its secrets and certificates", name).WithHint("remove that region, or use another namespace")
+		}
+	}
+	return nil
+}
+
+// HoldsKeys reports whether a region is a member of a group, and not its witness.
+func HoldsKeys(g *pb.Group, id string) bool {
+	return id != g.GetWitness() && slices.Contains(g.GetMembers(), id)
 }
 
 // setHold applies the setting of a hold, and returns false for other settings. Epoch 0 removes the hold.

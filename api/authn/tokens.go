@@ -29,6 +29,8 @@ type Tokens struct {
 	JWT func(ctx context.Context, token string) (access.Principal, error)
 	// Check can reject a stored token. It may be nil.
 	Check func(*rbac.Policy, *rbac.Token) error
+	// Locate finds a token that may be in the group. With latest, it includes every acknowledged one. It may be nil.
+	Locate func(ctx context.Context, token string, latest bool) (*rbac.Policy, *rbac.Token, error)
 	// Failures may be nil.
 	Failures *Failures
 
@@ -116,11 +118,14 @@ func inPlainText(client *peer.Peer) bool {
 
 // Authenticate returns the principal of a token. The error never contains the token.
 func (t *Tokens) Authenticate(ctx context.Context, token string) (access.Principal, error) {
-	policy := t.Policy()
-	if stored := policy.Lookup(token); stored != nil {
+	isJWT := t.JWT != nil && strings.Count(token, ".") == 2
+	switch policy, stored, err := t.lookup(ctx, token, false); {
+	case err != nil && !isJWT:
+		return access.Principal{}, err
+	case err == nil && stored != nil:
 		return t.admit(ctx, policy, stored)
 	}
-	if t.JWT != nil && strings.Count(token, ".") == 2 {
+	if isJWT {
 		who, err := t.JWT(ctx, token)
 		if fault.Is(err, fault.Unauthenticated) {
 			err = t.reject(ctx, reasonJWT, err)
@@ -131,6 +136,15 @@ func (t *Tokens) Authenticate(ctx context.Context, token string) (access.Princip
 		return access.Principal{}, t.reject(ctx, ReasonMalformed, err)
 	}
 	return t.authenticateRecent(ctx, token)
+}
+
+// lookup returns the record of a token, or nil, and the policy that decides on it.
+func (t *Tokens) lookup(ctx context.Context, token string, latest bool) (*rbac.Policy, *rbac.Token, error) {
+	policy := t.Policy()
+	if stored := policy.Lookup(token); t.Locate == nil || stored != nil && stored.IsRegional() {
+		return policy, stored, nil
+	}
+	return t.Locate(ctx, token, latest)
 }
 
 // authenticateRecent authenticates a token that this node does not know, but that another node may just have
@@ -155,8 +169,17 @@ func (t *Tokens) authenticateRecent(ctx context.Context, token string) (access.P
 			_ = t.CatchUp(bounded)
 		}
 	}
-	policy := t.Policy()
-	return t.admit(ctx, policy, policy.Lookup(token))
+	policy, stored, err := t.lookup(ctx, token, false)
+	if err == nil && stored == nil {
+		policy, stored, err = t.lookup(bounded, token, true)
+	}
+	if err != nil && t.limits.allow(source) {
+		return access.Principal{}, fault.Wrap(fault.Unavailable, err, "this server does not know the token, and cannot ask the group for it").
+			WithHint("try again, or use another region").WithRetryAfter(time.Second)
+	} else if err != nil {
+		return access.Principal{}, t.limited(ctx)
+	}
+	return t.admit(ctx, policy, stored)
 }
 
 // admit returns the principal of a stored token, which may be nil, and records a failure.

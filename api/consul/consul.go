@@ -61,7 +61,7 @@ type Config struct {
 	Metrics http.Handler
 	// DeadNodeTimeout is how long the node of a dead agent stays in the catalog. 0 keeps it.
 	DeadNodeTimeout time.Duration
-	// Logins, if set, stores Consul's ACLs. Secrets is its key, and may be nil.
+	// Logins, if set, stores Consul's ACLs. It has the key itself, so Secrets has no effect.
 	Logins  *logins.Service
 	Secrets *envelope.Key
 }
@@ -95,7 +95,7 @@ func New(cfg Config) (*API, error) {
 	})...)
 	a.addQueries(cfg, cat)
 	if cfg.Logins != nil {
-		a.endpoints = append(a.endpoints, acl.Endpoints(acl.Config{Logins: cfg.Logins, Views: cfg.Views, Secrets: cfg.Secrets})...)
+		a.endpoints = append(a.endpoints, acl.Endpoints(acl.Config{Logins: cfg.Logins, Views: cfg.Views})...)
 	}
 	intentions := intention.New(intention.Config{Core: cfg.Core, Views: cfg.Views, Follower: cfg.Follower, Keys: cfg.Keys, CA: cfg.Mesh.CA})
 	a.endpoints, a.tasks = append(a.endpoints, intentions.Endpoints()...), append(a.tasks, intentions.Run)
@@ -118,7 +118,15 @@ func (a *API) InRegion(p *access.Principal, region *registry.RegionView) *access
 
 // AnonymousToken returns the token that stands in for a missing credential, or "" if it has no permissions.
 func AnonymousToken(v *registry.View) string {
-	if acl.HasAnonymousToken(v) {
+	if acl.IsAnonymous(v.Policy().Lookup(acl.AnonymousSecret)) {
+		return acl.AnonymousSecret
+	}
+	return ""
+}
+
+// AnonymousToken is the function of that name for a token that may be in the group.
+func (a *API) AnonymousToken() string {
+	if t, _ := a.logins.WithSecret(acl.AnonymousSecret); acl.IsAnonymous(t.Token) { // authentication reports the error
 		return acl.AnonymousSecret
 	}
 	return ""

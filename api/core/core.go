@@ -72,6 +72,9 @@ type Config struct {
 	Views   Views
 	Homes   Homes   // nil: every record is this region's own
 	Sources Sources // nil: nothing is known of the age of other regions' copies
+	// Group is nil if the region has no identity. Spread is set only in a group.
+	Group  Group
+	Spread func(context.Context, record.Positions)
 	// Reach gives how this region reaches the others, for lookups; nil: they stand by name.
 	Reach func() *plan.Reach
 	// Heartbeats is nil if the node does not accept heartbeats.
@@ -119,6 +122,8 @@ type Core struct {
 	Instances *Instances
 	Grants    *Grants
 	Audit     Auditor
+
+	serial uint64
 }
 
 // New makes a core.
@@ -143,6 +148,7 @@ func New(cfg Config) (*Core, error) {
 		Watches:   watches,
 		Grants:    &Grants{writes: writes},
 		Audit:     NoAudit{},
+		serial:    lastSerial.Add(1),
 		Instances: &Instances{cfg: cfg, reads: reads, writes: writes, drains: newDrains(cfg, writes)},
 	}, nil
 }

@@ -1,6 +1,7 @@
 package etcdauth
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -97,7 +98,7 @@ func (r *realm) compile(name string, u *user) *account {
 		rules = access.CompileRanges([]*pb.RoleRule{leaseRule}, ranges)
 	}
 	mac := hmac.New(sha256.New, u.Key)
-	mac.Write(fmt.Appendf(nil, "%s%d/%s", r.prefix, r.enabledAt, name))
+	mac.Write(fmt.Appendf(nil, "%s%d/%s", cmp.Or(u.Signed, r.prefix), r.enabledAt, name))
 	who, tenant := principalName(r, name), r.name.Tenant
 	source := access.Source{Tenant: tenant, Namespaces: []string{r.name.Namespace}, Binding: "etcd:" + name, Role: strings.Join(u.Roles, ","), Rules: rules}
 	return &account{
@@ -120,14 +121,17 @@ type accounts struct {
 	size   atomic.Int64
 }
 
-type accountKey struct{ realm, name string }
+type accountKey struct {
+	store       uint64
+	realm, name string
+}
 
 // get returns the account of a user, or nil if there is none or authentication is disabled.
 func (c *accounts) get(r *realm, name string) *account {
 	if !r.enabled() {
 		return nil
 	}
-	key := accountKey{r.prefix, name}
+	key := accountKey{r.store, r.prefix, name}
 	if cached, ok := c.byName.Load(key); ok {
 		if a := cached.(*account); a.checked.Load() == r.stored {
 			return a

@@ -142,8 +142,12 @@ type authenticator = func(context.Context) (access.Principal, error)
 func (a *Authenticator) commit(
 	ctx context.Context, c *core.Caller, in registry.NamespaceKey, authenticate authenticator, build func(*draft) error,
 ) (res record.Result, err error) {
+	store, err := a.cfg.Core.AwaitStore(ctx, in)
+	if err != nil {
+		return res, err
+	}
 	for range maxAttempts {
-		res, err = a.cfg.Core.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
+		res, err = store.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
 			d := &draft{realm: realmOf(v, in), txn: txn}
 			if !d.exists() {
 				return errNoNamespace(in)
@@ -160,6 +164,9 @@ func (a *Authenticator) commit(
 		if !fault.Is(err, fault.Conflict) {
 			break
 		}
+	}
+	if err == nil {
+		store.Spread(ctx, res)
 	}
 	return res, err
 }

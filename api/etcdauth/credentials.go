@@ -206,7 +206,7 @@ func (a *Authenticator) commonNameUser(leaf *x509.Certificate, fallback registry
 	if !ok {
 		return nil, unselected
 	}
-	r := realmOf(a.cfg.Views.View(), cmp.Or(in, fallback))
+	r, _ := a.current(cmp.Or(in, fallback)) // without its store, it has no users
 	if found := a.accounts.get(&r, name); found != nil && found.NoPassword {
 		return found, r.name
 	}
@@ -220,7 +220,10 @@ const rereadTimeout = time.Second
 // selects the namespace, so that clients keep working if their connection has the permissions.
 func (a *Authenticator) byUserToken(ctx context.Context, in registry.NamespaceKey, token string) (Caller, error) {
 	for reread := false; ; reread = true {
-		r := realmOf(a.cfg.Views.View(), in)
+		r, err := a.await(ctx, in)
+		if err != nil {
+			return Caller{}, err
+		}
 		if found := a.accounts.get(&r, tokenUser(token)); found != nil && subtle.ConstantTimeCompare([]byte(found.token), []byte(token)) == 1 {
 			authn.Confirm(ctx)
 			return Caller{found.principal, in}, nil
@@ -234,7 +237,7 @@ func (a *Authenticator) byUserToken(ctx context.Context, in registry.NamespaceKe
 			return a.reject(ctx, authn.ReasonUnknown, errInvalidToken)
 		}
 		waitCtx, cancel := context.WithTimeout(ctx, election.Timeout(a.cfg.ElectionTimeout).Extend(rereadTimeout, 0.5))
-		_ = a.cfg.Core.Reads.CatchUp(waitCtx) // a node without a leader uses what it has
+		_, _ = a.latest(waitCtx, in) // a node without a leader uses what it has
 		cancel()
 	}
 }
@@ -242,16 +245,40 @@ func (a *Authenticator) byUserToken(ctx context.Context, in registry.NamespaceKe
 // realm returns the users and roles of a namespace. If this node does not know the namespace, it catches up
 // first, because authentication may be enabled there.
 func (a *Authenticator) realm(ctx context.Context, in registry.NamespaceKey) (realm, error) {
-	if r := realmOf(a.cfg.Views.View(), in); r.exists() {
-		return r, nil
+	if r, err := a.await(ctx, in); err != nil || r.exists() {
+		return r, err
 	}
 	return a.latest(ctx, in)
 }
 
 // latest returns the users and roles of a namespace with every acknowledged change.
 func (a *Authenticator) latest(ctx context.Context, in registry.NamespaceKey) (realm, error) {
-	if err := a.cfg.Core.Reads.CatchUp(ctx); err != nil {
+	store, err := a.cfg.Core.AwaitStore(ctx, in)
+	if err == nil {
+		err = store.Reads.CatchUp(ctx)
+	}
+	if err != nil {
 		return realm{}, err
 	}
-	return realmOf(a.cfg.Views.View(), in), nil
+	return a.await(ctx, in)
+}
+
+// current returns the users and roles of a namespace as this node has them, from the region or the group.
+func (a *Authenticator) current(in registry.NamespaceKey) (realm, error) {
+	store, err := a.cfg.Core.StoreOf(in)
+	if err != nil {
+		return realm{name: in, policy: a.cfg.Views.View().Policy()}, err
+	}
+	r := realmOf(store.Reads.Current(), in)
+	r.store = store.Serial()
+	return r, nil
+}
+
+// await is current, but waits while the namespace is moving to another store.
+func (a *Authenticator) await(ctx context.Context, in registry.NamespaceKey) (r realm, err error) {
+	err = core.WhileMoving(ctx, func() error {
+		r, err = a.current(in)
+		return err
+	})
+	return r, err
 }

@@ -33,7 +33,7 @@ func (source) ToRevoke(name string) inventory.Needs {
 
 func (s source) Credentials(in registry.NamespaceKey, after string) iter.Seq2[string, *pb.Token] {
 	return func(yield func(string, *pb.Token) bool) {
-		r := realmOf(s.cfg.Views.View(), in)
+		r, _ := s.current(in) // without its store, it has no users
 		for name := range r.names(userPrefix) {
 			if name > after && !yield(name, r.describe(name)) {
 				return

@@ -42,6 +42,8 @@ type user struct {
 	RegionWide bool `json:"region_wide,omitempty"`
 	// Key signs the user's tokens. It changes with the password.
 	Key []byte `json:"key"`
+	// Signed, if set, replaces the prefix of the realm in the signature. It keeps tokens valid in another store.
+	Signed string `json:"signed,omitempty"`
 	// Roles is sorted.
 	Roles []string `json:"roles,omitempty"`
 }
@@ -63,6 +65,8 @@ type permission struct {
 type realm struct {
 	name   registry.NamespaceKey
 	policy *rbac.Policy
+	// store is the serial number of the core that has the namespace.
+	store uint64
 	// prefix starts the names of its settings. It is empty if the namespace does not exist.
 	prefix string
 	// stored is the revision of the state record, which every change writes.

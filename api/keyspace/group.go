@@ -84,6 +84,9 @@ func (k *Keys) GroupSpaces() (spaces []Space) {
 	return spaces
 }
 
+// SeenInGroup translates the seen revision of a request ID from this region to the group.
+func (k *Keys) SeenInGroup(seen uint64) uint64 { return k.sights.inGroup(seen) }
+
 // sights translates the seen revision of a request ID, which clients read from the region, into one of the group.
 type sights struct {
 	mu   sync.Mutex

@@ -7,6 +7,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/internal/base/fault"
 	"supercluster/region/lease"
+	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 )
@@ -21,7 +22,7 @@ type Group interface {
 }
 
 var (
-	errMoved = fault.New(fault.Unavailable, "the keys and leases of the namespace are moving to another store").
+	errMoved = fault.Wrap(fault.Unavailable, record.ErrHeld, "the keys and leases of the namespace are moving to another store").
 			WithHint("try again; `supercluster federation status` shows the progress")
 	errNoGroup = fault.New(fault.Unavailable, "the namespace survives the loss of its region, but this node has no replica of the group").
 			WithHint("`supercluster federation status` shows the servers that have one")

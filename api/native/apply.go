@@ -52,7 +52,7 @@ func (r resourceService) CheckResources(ctx context.Context, req *pb.CheckResour
 		homes: make([]registry.ItemHome, len(items)), results: make([]*pb.DocumentCheck, len(items)),
 		denied: make([]error, len(items)), federated: map[registry.NamespaceKey]bool{},
 	}
-	if err := c.atHomes(ctx); err != nil {
+	if err := cmp.Or(c.atHomes(ctx), c.inGroup(ctx, req.GetDocuments())); err != nil {
 		return nil, err
 	}
 	steps := registry.ScheduleItems(items, c.homes)

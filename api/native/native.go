@@ -21,6 +21,7 @@ import (
 	"supercluster/internal/compat/vaultengines"
 	"supercluster/internal/global/drain"
 	"supercluster/internal/global/timeline"
+	"supercluster/registry"
 	"supercluster/secrets/envelope"
 	"supercluster/secrets/keyring"
 	"supercluster/secrets/replica"
@@ -46,6 +47,10 @@ type Config struct {
 	Graph      pb.GraphServiceServer
 	// Keys serves keys, leases and locks.
 	Keys kv.Parts
+	// LocateToken returns the API and the namespace of a token with a grant, which may be in the group.
+	LocateToken func(accessor string) (api string, in registry.NamespaceKey)
+	// CheckInGroup has the group validate secrets and certificates. It is required with Survival.
+	CheckInGroup func(context.Context, registry.NamespaceKey, *pb.CheckResourcesRequest) (*pb.CheckResourcesResponse, error)
 	// Inventories has the other APIs by name. It may be filled after New, until the first call.
 	Inventories map[string]inventory.Source
 	// MeshProblem returns the reason why the region cannot issue workload identities, or nil.

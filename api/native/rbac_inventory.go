@@ -139,7 +139,7 @@ func (r rbacService) revokeOther(ctx context.Context, c *core.Caller, req *pb.Re
 		return nil, err
 	}
 	needs, in := source.ToRevoke(req.GetName()), registry.NamespaceOf(request.Tenant, req.GetNamespace())
-	if found, ok := namespaceOfToken(r.api.cfg.Views.View(), req); ok && needs.AllowedTo(&c.Principal, found) {
+	if found, ok := r.namespaceOfToken(req); ok && needs.AllowedTo(&c.Principal, found) {
 		in = found
 	} else if in.Tenant == access.AllTenants {
 		return nil, fault.New(fault.NotFound, "there is no %s token with this accessor", req.GetApi()).
@@ -163,13 +163,9 @@ func (r rbacService) revokeOther(ctx context.Context, c *core.Caller, req *pb.Re
 }
 
 // namespaceOfToken finds the namespace of the accessor in a request, among those that the request selects.
-func namespaceOfToken(v *registry.View, req *pb.RevokeTokenRequest) (registry.NamespaceKey, bool) {
-	t, ok := v.Policy().Token(req.GetName())
-	if !ok || t.GetGrant().GetApi() != req.GetApi() {
-		return registry.NamespaceKey{}, false
-	}
-	in, ok := v.NamespaceNamed(t.GetTenantId(), t.GetGrant().GetNamespaceId())
-	tenant := cmp.Or(req.GetTenant(), registry.DefaultTenant)
+func (r rbacService) namespaceOfToken(req *pb.RevokeTokenRequest) (registry.NamespaceKey, bool) {
+	api, in := r.api.cfg.LocateToken(req.GetName())
+	ok, tenant := api == req.GetApi(), cmp.Or(req.GetTenant(), registry.DefaultTenant)
 	return in, ok && (tenant == access.AllTenants || tenant == in.Tenant) && cmp.Or(req.GetNamespace(), in.Namespace) == in.Namespace
 }
 

@@ -71,7 +71,11 @@ func (s *KeyService) Rekey(ctx context.Context, req *pb.RekeyRequest) (*pb.Rekey
 	if err := valid.Text("options.message", writer.Message, registry.MaxDescription); err != nil {
 		return nil, err
 	}
-	return s.rotator().Step(ctx, req, writer)
+	resp, err := s.rotator().Step(ctx, req, writer)
+	if err == nil && resp.GetFinished() && s.RekeyGroup != nil {
+		resp.Finished, err = s.RekeyGroup(ctx, tenant, resp.GetTarget())
+	}
+	return resp, err
 }
 
 func (s *KeyService) rotator() *rekey.Rotator {

@@ -27,6 +27,8 @@ type Parts struct {
 	Engines  *vaultengines.Engines
 	// Replicas is nil if the region has no identity.
 	Replicas *replica.Runner
+	// RekeyGroup, if set, has the group follow a rotation of this region's keys. It is called until it reports that it has.
+	RekeyGroup func(ctx context.Context, tenant string, target uint64) (finished bool, _ error)
 }
 
 // Service implements SecretService.

@@ -64,6 +64,9 @@ func (s *Server) addRights(ctx context.Context, who *access.Principal) error {
 		return err
 	}
 	policy := s.cfg.Views.View().Policy()
+	if t, _ := s.logins.WithAccessor(who.Credential.Accessor); t.Token != nil && !t.IsRegional() {
+		policy = t.Policy()
+	}
 	if _, exists := policy.TokenOf(who.Identity, who.Credential.Accessor); who.Credential.Accessor != "" && !exists {
 		return fault.New(fault.Unauthenticated, "the token of %q was revoked", who.Name).
 			WithHint("run `supercluster login`, or create a new token with `supercluster token create`")

@@ -104,7 +104,7 @@ func (s *Server) describeTarget(c *call, e *audit.Entry, t target) {
 	} else if t.scoped && c.row.Verb != access.VerbList {
 		t.tenant = registry.NamespaceOf(t.tenant, "").Tenant
 	}
-	if rbac.IsUUID(t.name) && s.cfg.Views.View().Policy().Lookup(t.name) != nil { // a SecretID of Consul
+	if rbac.IsUUID(t.name) && s.maybeToken(t.name) { // a SecretID of Consul
 		t.name = "<hidden>"
 	}
 	e.Tenant, e.Namespace, e.Names = t.tenant, t.namespace, appendName(nil, t.name)

@@ -14,6 +14,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/internal/visitor"
 	"supercluster/internal/global/failover"
+	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
@@ -30,6 +31,9 @@ type call struct {
 	// tried is set for a delete of a record whose home is another region, which is tried here first.
 	tried   *core.Away
 	audited audited
+	// routed is set for a call about the secrets or certificates of namespace.
+	routed    bool
+	namespace registry.NamespaceKey
 	// visit is nil unless the client lists several servers, and does not know that this one is of its region.
 	visit *visitor.Visit
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"runtime/debug"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
+	"supercluster/region/record"
 	"supercluster/registry/access"
 )
 
@@ -108,10 +110,19 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		if c.row.etcd { // keys never leave their region
 			return nil
 		}
+		if c.namespace, c.routed = routedNamespace(c.row, req); c.routed && s.core.Reads.InGroup(c.namespace) {
+			return errElsewhere
+		}
 		var err error
 		c.tried, err = s.core.Forwards.Elsewhere(ctx, c.shared)
 		return err
 	}, nil)
+	if errors.Is(err, record.ErrHeld) || s.missedMove(s, c, err) {
+		resp, err = u.inItsStore(ctx, s, c)
+	}
+	if err == nil && c.row.revokes {
+		s.core.Revoked(ctx)
+	}
 	if c.tried != nil {
 		err = s.core.Forwards.Confirm(c.tried, err)
 	}

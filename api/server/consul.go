@@ -104,12 +104,12 @@ func (h *consulHandler) tasks() []func(context.Context) error {
 func (h *consulHandler) inspect(r *http.Request) inspection {
 	in, token := inspection{url: withoutTokenParameter(r.URL)}, endpoint.Token(r)
 	if token != "" && (!h.s.cfg.Dev || strings.Contains(token, rbac.TokenPrefix) || strings.Count(token, ".") == 2 ||
-		h.s.cfg.Views.View().Policy().Lookup(token) != nil) {
+		h.s.maybeToken(token)) {
 		in.authorization = []string{"Bearer " + token}
 	}
 	in.foreign = h.s.guard.CheckClient(r, in.authorization != nil)
 	if token == "" && h.lacksCredential(r) {
-		if anonymous := consul.AnonymousToken(h.s.cfg.Views.View()); anonymous != "" {
+		if anonymous := h.api.AnonymousToken(); anonymous != "" {
 			in.authorization = []string{"Bearer " + anonymous}
 		}
 	}
@@ -165,6 +165,9 @@ func (h *consulHandler) Serve(ctx context.Context, e *endpoint.Endpoint, r *endp
 		if err := h.s.reserveAudit(ctx, c); err != nil {
 			return err
 		}
+		if usesStore(e.Path) {
+			_, _ = h.s.core.AwaitStore(ctx, r.Namespace) // the handler reports the error
+		}
 		handle := h.guardRead(e, r, handle)
 		if r.Blocks() && !c.row.Public {
 			return h.block(ctx, c, r, version, handle)
@@ -183,9 +186,9 @@ func (h *consulHandler) auditedName(e *endpoint.Endpoint, rest string) string {
 	if e.Path != "/v1/acl/" && e.Path != "/v1/acl/token/" {
 		return rest
 	}
-	policy, parts := h.s.cfg.Views.View().Policy(), strings.SplitN(rest, "/", 3)
+	parts := strings.SplitN(rest, "/", 3)
 	for i, part := range parts {
-		if policy.Lookup(part) != nil {
+		if rbac.IsUUID(part) && h.s.maybeToken(part) || h.s.cfg.Views.View().Policy().Lookup(part) != nil {
 			parts[i] = "<hidden>"
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"supercluster/api/authn"
+	"supercluster/api/core"
 	"supercluster/api/internal/logins"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
@@ -35,7 +36,7 @@ func withGrants(authenticate func(context.Context) (access.Principal, error), se
 		if h, ok := ctx.Value(httpCallKey{}).(*httpCall); ok {
 			api = h.protocol
 		}
-		if err := service.Complete(&p, api); err != nil {
+		if err := core.WhileMoving(ctx, func() error { return service.Complete(&p, api) }); err != nil {
 			service.Rejected(ctx)
 			return access.Principal{}, err
 		}

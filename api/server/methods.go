@@ -17,6 +17,8 @@ type row struct {
 	// etcd is set for the methods of the etcd listener.
 	etcd   bool
 	stream bool
+	// revokes is set for the methods that revoke tokens of the region.
+	revokes bool
 	// proxy is set for the methods that proxies call, discovery for xDS streams, and spare for load reports.
 	proxy, discovery, spare bool
 }

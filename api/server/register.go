@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"supercluster/api/authn"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
 )
@@ -118,6 +119,7 @@ func (s *Server) addRow(t *methodTable, svc rpc.Service, name string) *row {
 	} else {
 		s.missing = append(s.missing, r.fullName)
 	}
+	r.revokes = r.fullName == pb.RBACService_RevokeToken_FullMethodName || r.fullName == pb.LoginService_Logout_FullMethodName
 	r.etcd = t == &s.etcd.methodTable
 	r.spare = strings.HasPrefix(r.fullName, "/envoy.service.load_stats.")
 	r.proxy, r.discovery = strings.HasPrefix(r.fullName, "/envoy.service."), strings.HasPrefix(r.fullName, "/envoy.service.discovery.")

@@ -43,6 +43,7 @@ import (
 	"supercluster/internal/base/fault"
 	drains "supercluster/internal/global/drain"
 	"supercluster/internal/global/timeline"
+	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
 	sealing "supercluster/secrets/envelope" // a codec has the name here
@@ -89,7 +90,9 @@ type Config struct {
 	Federation   native.Federation // nil: this region has no identity, and so no peers
 
 	// Group is nil if the region has no identity.
-	Group keyspace.Group
+	Group Group
+	// Spread is set for the server of a group; see core.Core.Spread.
+	Spread func(context.Context, record.Positions)
 
 	// Principal identifies the caller; see authn.Identify and authn.Dev. An error rejects the call.
 	Principal func(ctx context.Context) (access.Principal, error)
@@ -270,7 +273,13 @@ func New(cfg Config) (*Server, error) {
 // createAPIs creates the core and the APIs that are built on it.
 func (s *Server) createAPIs() (err error) {
 	cfg := &s.cfg
+	var cores core.Group
+	var groupKeys keyspace.Group
+	if cfg.Group != nil {
+		cores, groupKeys = groupStores{cfg.Group}, groupStores{cfg.Group}
+	}
 	if s.core, err = core.New(core.Config{
+		Group: cores, Spread: cfg.Spread,
 		Region: cfg.Region, Views: cfg.Views, Homes: cfg.Homes, Sources: cfg.Sources, Reach: cfg.Reach,
 		Heartbeats: cfg.Heartbeats, Secrets: cfg.Secrets, RegionName: cfg.RegionName, Node: cfg.Node,
 		Traced: cfg.Tracer != nil, Stopping: s.stopping, Limits: cfg.Limits.Limits, Log: cfg.Log, Meter: cfg.Meter,
@@ -278,12 +287,12 @@ func (s *Server) createAPIs() (err error) {
 		return err
 	}
 	s.logins = logins.New(logins.Config{
-		Core: s.core, Views: cfg.Views, Secrets: cfg.Secrets, AllowLinkLocal: cfg.AllowLinkLocal, IsServer: cfg.IsServer,
+		Core: s.core, Views: cfg.Views, AllowLinkLocal: cfg.AllowLinkLocal, IsServer: cfg.IsServer,
 		Failures: func() *authn.Failures { return s.failures }, Log: cfg.Log, CheckToken: cfg.CheckToken,
 	})
 	s.logins.Register(logins.Vault, vault.Compile)
 	s.inventories = map[string]inventory.Source{
-		inventory.Vault: vault.Inventory(s.logins, cfg.SecretParts.Engines), inventory.Consul: consul.Inventory(s.logins),
+		inventory.Vault: vault.InventoryOf(s.logins, s.enginesOf), inventory.Consul: consul.Inventory(s.logins),
 	}
 	cfg.Principal = withGrants(cfg.Principal, s.logins)
 	s.peers = s.newPeerCallers()
@@ -302,7 +311,7 @@ func (s *Server) createAPIs() (err error) {
 		return err
 	}
 	store, _ := cfg.Region.(keyspace.Region)
-	s.keys = keyspace.New(keyspace.Config{Core: s.core, Region: store, Stopping: s.stopping, Group: cfg.Group})
+	s.keys = keyspace.New(keyspace.Config{Core: s.core, Region: store, Stopping: s.stopping, Group: groupKeys})
 	s.visitors.GroupOf, s.visitors.CatchUp = s.core.Reads.GroupOf, s.keys.CatchUp
 	if err := s.keys.Measure(cfg.Meter); err != nil {
 		return err
@@ -316,7 +325,8 @@ func (s *Server) createAPIs() (err error) {
 		Certificates: cfg.Certificates, Secrets: cfg.Secrets, Ring: cfg.SecretParts.Ring, Stopping: s.stopping, Log: cfg.Log, Meter: cfg.Meter,
 		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout, Metrics: cfg.Metrics, Subscriptions: subscriptions,
 		Replicas: cfg.SecretParts.Replicas, Engines: cfg.SecretParts.Engines,
-		SecretValues: &secrets.Service{Core: s.core, Parts: cfg.SecretParts}, KeyRing: &secrets.KeyService{Core: s.core, Parts: cfg.SecretParts},
+		SecretValues: &secrets.Service{Core: s.core, Parts: cfg.SecretParts},
+		KeyRing:      &secrets.KeyService{Core: s.core, Parts: cfg.SecretParts}, LocateToken: s.namespaceOfToken, CheckInGroup: s.checkInGroup,
 		MeshProblem: cfg.Mesh.Problem,
 		MeshCA:      &mesh.CAService{Core: s.core, Parts: cfg.Mesh},
 		Workloads:   &mesh.WorkloadService{Core: s.core, Parts: cfg.Mesh, Stopping: s.stopping},

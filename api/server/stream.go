@@ -19,6 +19,7 @@ const abortGrace = 500 * time.Millisecond
 func (s *Server) createStreamGuard() (err error) {
 	s.openStreams, err = streams.New(streams.Config{
 		Policy: func() *rbac.Policy { return s.cfg.Views.View().Policy() }, Principal: s.streamPrincipal, Meter: s.cfg.Meter,
+		Group: s.groupPolicy, Valid: s.logins.Valid,
 	})
 	return err
 }

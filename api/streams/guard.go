@@ -25,13 +25,17 @@ const (
 	authenticateTimeout = 500 * time.Millisecond
 )
 
-// Config configures a Guard. All fields are required.
+// Config configures a Guard. Policy, Principal and Meter are required.
 type Config struct {
 	// Policy returns the current policy of this node.
 	Policy func() *rbac.Policy
 	// Principal authenticates the caller of a stream, given the stream's context.
 	Principal func(context.Context) (access.Principal, error)
 	Meter     metric.Meter
+	// Group returns the current policy of this node's replica of the group, or nil.
+	Group func() *rbac.Policy
+	// Valid reports whether a token with a grant is still valid. It is required with Group.
+	Valid func(accessor string) (bool, error)
 }
 
 // Guard watches the open streams of a node.
@@ -59,8 +63,9 @@ type Version struct {
 }
 
 type observation struct {
-	policy  *rbac.Policy
-	version Version
+	// group may be nil.
+	policy, group *rbac.Policy
+	version       Version
 }
 
 // reason is why a stream was ended, as the metric reports it.
@@ -80,6 +85,9 @@ func New(cfg Config) (*Guard, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.Group == nil {
+		cfg.Group = func() *rbac.Policy { return nil }
+	}
 	g := &Guard{cfg: cfg, ended: ended, open: map[*Stream]struct{}{}, nextExpiry: math.MaxInt64}
 	g.observed.Store(&observation{})
 	for _, why := range []reason{revoked, expired, unauthenticated, denied} {
@@ -97,25 +105,32 @@ func (g *Guard) Version() Version { return g.observe().version }
 
 // observe returns the current policy and its version.
 func (g *Guard) observe() *observation {
-	if last := g.observed.Load(); last.policy == g.cfg.Policy() {
+	if last := g.observed.Load(); last.policy == g.cfg.Policy() && last.group == g.cfg.Group() {
 		return last
 	}
 	g.observeMu.Lock()
 	defer g.observeMu.Unlock()
 	last := g.observed.Load()
-	next := &observation{g.cfg.Policy(), last.version}
-	switch {
-	case last.policy == nil || !sameSettings(next.policy, last.policy):
-		next.version.settings++
-		fallthrough
-	case !next.policy.SameRules(last.policy):
-		next.version.rules++
-		next.version.all++
-	case !next.policy.KeepsTokens(last.policy):
-		next.version.all++
-	}
+	next := &observation{g.cfg.Policy(), g.cfg.Group(), last.version}
+	next.version.count(last.policy, next.policy)
+	next.version.count(last.group, next.group)
 	g.observed.Store(next)
 	return next
+}
+
+// count adds the changes between two policies, which may be nil.
+func (v *Version) count(before, after *rbac.Policy) {
+	switch {
+	case before == after:
+	case before == nil || after == nil || !sameSettings(after, before):
+		v.settings++
+		fallthrough
+	case !after.SameRules(before):
+		v.rules++
+		v.all++
+	case !after.KeepsTokens(before):
+		v.all++
+	}
 }
 
 func sameSettings(a, b *rbac.Policy) bool {

@@ -150,6 +150,12 @@ func (s *Stream) checkCredential(now *observation) (reason, error) {
 	if s.credential.Accessor == "" {
 		return "", nil
 	}
+	if valid := s.guard.cfg.Valid; valid != nil && s.credential.Granted {
+		if ok, err := valid(s.credential.Accessor); ok || err != nil {
+			return unauthenticated, err
+		}
+		return revoked, fault.New(fault.Unauthenticated, "the token of %q was revoked", name).WithHint(hint)
+	}
 	token, exists := now.policy.TokenOf(s.call.Caller.Principal.Identity, s.credential.Accessor)
 	if !exists {
 		return revoked, fault.New(fault.Unauthenticated, "the token of %q was revoked", name).WithHint(hint)

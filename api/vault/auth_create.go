@@ -41,8 +41,15 @@ func (c *authCall) createAction(orphan bool) action {
 		if err != nil {
 			return response{}, err
 		}
+		method, err := loadMethod(c.realm, typeToken)
+		if err != nil {
+			return response{}, err
+		}
+		if c.inherits(want) {
+			c.realm = c.h.Logins.Regional(c.realm)
+		}
 		err = c.change(func(d *logins.Draft) (err error) {
-			resp, err = c.create(d, *want)
+			resp, err = c.create(d, method, *want)
 			return err
 		})
 		return resp, err
@@ -94,9 +101,14 @@ func (c *authCall) readCreation(orphan bool) (want *creation, err error) {
 	return want, nil
 }
 
+// inherits reports whether a new token gets the roles of the caller's.
+func (c *authCall) inherits(want *creation) bool {
+	return c.caller.Credential.Accessor != "" && !c.hasPolicies() && len(want.policies) == 0 && !want.orphan
+}
+
 // parentFor returns the caller's token, or nil if it has full access without one, as in `dev`.
-func (c *authCall) parentFor(d *logins.Draft, want *creation) (*rbac.Token, error) {
-	parent, stored := authn.LocalToken(d.Policy(), &c.caller)
+func (c *authCall) parentFor(d *logins.Draft, all *rbac.Policy, want *creation) (*rbac.Token, error) {
+	parent, stored := authn.LocalToken(all, &c.caller)
 	switch {
 	case !stored && c.caller.Identity == nil && isRoot(&c.caller, d.Realm):
 		return nil, nil
@@ -107,7 +119,7 @@ func (c *authCall) parentFor(d *logins.Draft, want *creation) (*rbac.Token, erro
 	}
 	of, err := decodeDetails[tokenDetails](parent)
 	depth := 0
-	for t := parent; t != nil; t = d.Policy().Parent(t) {
+	for t := parent; t != nil; t = all.Parent(t) {
 		depth++
 	}
 	switch {
@@ -124,21 +136,23 @@ func (c *authCall) parentFor(d *logins.Draft, want *creation) (*rbac.Token, erro
 	return parent, nil
 }
 
-func (c *authCall) create(d *logins.Draft, want creation) (response, error) {
-	parent, err := c.parentFor(d, &want)
+func (c *authCall) create(d *logins.Draft, m *loginMethod, want creation) (response, error) {
+	all, origin := d.Policy(), ""
+	if !c.hasPolicies() { // the parent is in the region, even if the child is in the group
+		if origin = c.h.Logins.Origin(d.Realm); origin != "" {
+			all = c.h.Logins.Policy()
+		}
+	}
+	parent, err := c.parentFor(d, all, &want)
 	if err != nil {
 		return response{}, err
 	}
 	spec := logins.Spec{Name: want.DisplayName, Grant: &pb.StoredGrant{}}
-	if parent != nil && !c.hasPolicies() && len(want.policies) == 0 && !want.orphan {
+	if parent != nil && c.inherits(&want) {
 		err = c.inherit(d, parent, &spec)
 	} else {
 		err = c.grantPolicies(d, parent, &want, spec.Grant)
 	}
-	if err != nil {
-		return response{}, err
-	}
-	m, err := loadMethod(d.Realm, typeToken)
 	if err != nil {
 		return response{}, err
 	}
@@ -151,9 +165,11 @@ func (c *authCall) create(d *logins.Draft, want creation) (response, error) {
 		spec.Expires = c.expiry(&want.tokenDetails, now, now, 0)
 	}
 	if parent != nil && !want.orphan {
-		d.Require(parent)
-		spec.Grant.Parent, spec.Grant.Rules = parent.Accessor, parent.GetGrant().GetRules()
-		spec.Expires = c.within(spec.Expires, d.Policy(), parent, asked)
+		if origin == "" {
+			d.Require(parent)
+		}
+		spec.Grant.Parent, spec.Grant.ParentRegion, spec.Grant.Rules = parent.Accessor, origin, parent.GetGrant().GetRules()
+		spec.Expires = c.within(spec.Expires, all, parent, asked)
 	}
 	want.CreationTTL = until(spec.Expires, now)
 	spec.Grant.Details = want.encode()

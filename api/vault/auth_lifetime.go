@@ -80,6 +80,9 @@ func (c *authCall) within(expires time.Time, all *rbac.Policy, parent *rbac.Toke
 // callerDeadline is deadlineOf for the token of a request.
 func (h *Handler) callerDeadline(req *request) time.Time {
 	all := h.Logins.Policy()
+	if realm, _, ok := h.Logins.GrantOf(&req.caller); ok {
+		all = realm.Policy()
+	}
 	t, _ := authn.LocalToken(all, &req.caller)
 	return deadlineOf(all, t)
 }

@@ -73,9 +73,8 @@ func (h *Handler) ownerOf(r *http.Request) (p access.Principal) {
 	if secret == "" {
 		return p
 	}
-	all := h.Logins.Policy()
-	if t := all.Lookup(secret); t != nil {
-		p.Identity, p.Credential = all.Identity(t), access.Credential{Accessor: t.Accessor, Granted: t.GetGrant() != nil}
+	if t, _ := h.Logins.WithSecret(secret); t.Token != nil {
+		p.Identity, p.Credential = t.Policy().Identity(t.Token), access.Credential{Accessor: t.Accessor, Granted: t.GetGrant() != nil}
 		if realm, _, ok := h.Logins.GrantOf(&p); ok && !t.GetGrant().GetInherits() {
 			p.Tenant, p.Namespace = realm.Name.Tenant, realm.Name.Namespace
 		}

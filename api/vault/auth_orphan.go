@@ -70,7 +70,7 @@ func (c *authCall) mayBeOrphan(child, parent *rbac.Token) (bool, error) {
 func makeOrphans(d *logins.Draft, children []*rbac.Token) error {
 	for _, child := range children {
 		if t, ok := d.Token(child.Accessor); ok {
-			if _, err := d.ReplaceToken(t, func(stored *pb.StoredToken) { stored.Grant.Parent = "" }); err != nil {
+			if _, err := d.ReplaceToken(t, func(stored *pb.StoredToken) { stored.Grant.Parent, stored.Grant.ParentRegion = "", "" }); err != nil {
 				return err
 			}
 		}

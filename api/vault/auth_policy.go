@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/internal/compat/vaultpolicy"
 	"supercluster/region/record"
 	"supercluster/registry/access"
@@ -301,7 +302,7 @@ func (c *authCall) capabilitiesOf(as *request, path string) []string {
 	if c.h.kvOnly() {
 		return capabilitiesOn(*as, path)
 	}
-	as.space, _ = c.h.enginesFor(as).Local(as.ctx, as.in()) // after an error, it has only the built-in mount
+	as.space, _ = c.h.openVisible(as.ctx, as, (*vaultengines.Engines).Local) // after an error, it has no other mount
 	names := slices.DeleteFunc(capabilitiesOn(*as, path), func(name string) bool { return name == vaultpolicy.Deny })
 	if isRoot(&as.caller, c.realm) {
 		if len(names) == 0 {

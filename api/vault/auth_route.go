@@ -217,7 +217,7 @@ func (c *authCall) unsupported() error {
 
 // change commits a change of the caller's realm.
 func (c *authCall) change(build func(*logins.Draft) error) error {
-	_, err := c.h.Logins.Change(c.ctx, c.author, logins.Vault, c.realm.Name, build)
+	_, err := c.h.Logins.ChangeIn(c.ctx, c.author, c.realm, build)
 	return err
 }
 

@@ -198,9 +198,9 @@ func (c *authCall) onToken(verb, by string) (response, error) {
 		c.realm, t = realm, own
 		secret, _ = Token(c.http.Header) // authentication has checked it
 	case "token":
-		t = find(by, secret)
+		t = c.findAnywhere(find, by, secret)
 	default:
-		t, secret = find(by, accessor), ""
+		t, secret = c.findAnywhere(find, by, accessor), ""
 	}
 	switch {
 	case by == "token" && secret == "" || by == "accessor" && accessor == "":
@@ -222,14 +222,25 @@ func (c *authCall) onToken(verb, by string) (response, error) {
 	})
 }
 
+// findAnywhere also looks for a token that inherits roles, and then selects the part of the realm that has it.
+func (c *authCall) findAnywhere(find func(key, value string) *rbac.Token, key, value string) *rbac.Token {
+	t := find(key, value)
+	if t == nil {
+		c.realm = c.h.Logins.Regional(c.realm)
+		t = find(key, value)
+	}
+	return t
+}
+
 // nothingToRevoke fails for a credential that is valid elsewhere, because success would say that it no longer works.
 func (c *authCall) nothingToRevoke(by, secret, accessor string) error {
-	all := c.realm.Policy()
-	other := all.Lookup(secret)
+	other, err := c.h.Logins.WithSecret(secret)
 	if by == "accessor" {
-		other = c.visibleToken(accessor)
+		other, err = c.visibleToken(accessor)
 	}
-	switch valid := other != nil && !all.Ended(other, time.Now()); {
+	switch valid := other.Token != nil && !other.Policy().Ended(other.Token, time.Now()); {
+	case err != nil:
+		return err
 	case valid && (other.GetGrant().GetApi() != logins.Vault || other.GetGrant().GetUnusable()):
 		return fault.New(fault.Unsupported, "the token was not issued by the Vault API, or is a secret ID").
 			WithHint("use `supercluster token revoke`")
@@ -241,15 +252,14 @@ func (c *authCall) nothingToRevoke(by, secret, accessor string) error {
 	return nil
 }
 
-// visibleToken returns the token of any API that has an accessor, or nil. The caller must not learn about other tenants.
-func (c *authCall) visibleToken(accessor string) *rbac.Token {
-	all := c.realm.Policy()
-	t, ok := all.Token(accessor)
-	if ok && (accessor == c.caller.Credential.Accessor || all.Identity(t).GetTenant() == c.realm.Name.Tenant ||
-		c.caller.RegionWide(access.VerbList, record.KindToken)) {
-		return t
+// visibleToken finds the token of any API that has an accessor. The caller must not learn about other tenants.
+func (c *authCall) visibleToken(accessor string) (logins.Located, error) {
+	t, err := c.h.Logins.WithAccessor(accessor)
+	if t.Token != nil && accessor != c.caller.Credential.Accessor && t.Policy().Identity(t.Token).GetTenant() != c.realm.Name.Tenant &&
+		!c.caller.RegionWide(access.VerbList, record.KindToken) {
+		t.Token = nil
 	}
-	return nil
+	return t, err
 }
 
 // noSuchToken responds as Vault does to a token that is not valid.

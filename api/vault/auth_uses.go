@@ -31,8 +31,11 @@ func (h *Handler) useToken(req *request) error {
 		return fault.New(fault.Denied, "this server cannot enforce the restrictions of a token that has policies").
 			WithHint("use a token from `supercluster token create`")
 	}
-	realm, t := h.ownToken(req)
-	if t == nil {
+	realm, t, found := h.Logins.GrantOf(&req.caller)
+	if !found {
+		return refused("the token has expired or was revoked")
+	}
+	if realm.API != logins.Vault {
 		return nil
 	}
 	d, err := decodeDetails[tokenDetails](t)
@@ -45,7 +48,7 @@ func (h *Handler) useToken(req *request) error {
 		if !d.Networks.contains(req.address()) {
 			return fault.New(fault.Denied, "the token of %q cannot be used from %v", req.caller.Name, req.address())
 		}
-		_, err := h.Logins.Change(ctx, core.CallFrom(ctx).Caller, logins.Vault, realm.Name, func(draft *logins.Draft) error {
+		_, err := h.Logins.ChangeIn(ctx, core.CallFrom(ctx).Caller, realm, func(draft *logins.Draft) error {
 			return countUse(draft, t.Accessor)
 		})
 		return err

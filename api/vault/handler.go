@@ -10,6 +10,7 @@ import (
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/compat/vaultengines"
+	"supercluster/registry"
 	"supercluster/registry/access"
 )
 
@@ -41,6 +42,8 @@ type Handler struct {
 	RBAC      pb.RBACServiceClient
 	// Engines is nil if the server does not store secrets.
 	Engines *vaultengines.Engines
+	// EnginesOf, if set, replaces Engines. It returns those of the store that has a namespace.
+	EnginesOf func(registry.NamespaceKey) (*vaultengines.Engines, error)
 	// Author describes the caller of the call that a context of Calls.Serve belongs to.
 	Author func(ctx context.Context) vaultengines.Author
 	// Revoke revokes the token of the request that a context belongs to.

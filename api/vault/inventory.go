@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/inventory"
 	"supercluster/api/internal/logins"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -20,12 +21,17 @@ import (
 
 // Inventory returns the tokens, mounts, login methods, roles and policies for the native API. engines may be nil.
 func Inventory(service *logins.Service, engines *vaultengines.Engines) inventory.Source {
+	return InventoryOf(service, func(registry.NamespaceKey) (*vaultengines.Engines, error) { return engines, nil })
+}
+
+// InventoryOf is Inventory with the function Handler.EnginesOf.
+func InventoryOf(service *logins.Service, engines func(registry.NamespaceKey) (*vaultengines.Engines, error)) inventory.Source {
 	return source{service, engines}
 }
 
 type source struct {
 	logins  *logins.Service
-	engines *vaultengines.Engines
+	engines func(registry.NamespaceKey) (*vaultengines.Engines, error)
 }
 
 func onPath(capability, path string) access.Request {
@@ -81,6 +87,9 @@ func (s source) Objects(ctx context.Context, q inventory.Query) ([]*pb.AccessObj
 		return nil, nil
 	}
 	l, realm := &objectList{Query: q}, s.logins.Realm(logins.Vault, q.In)
+	if fault.Is(realm.Err(), fault.NotHome) { // only the members of its group have the namespace's objects
+		return nil, nil
+	}
 	if l.can(capList, "sys/policies/acl/") {
 		for _, name := range policyNames(realm) {
 			l.add(inventory.Policy, name)
@@ -89,7 +98,11 @@ func (s source) Objects(ctx context.Context, q inventory.Query) ([]*pb.AccessObj
 	if err := l.addMethods(realm); err != nil {
 		return nil, err
 	}
-	space, err := s.engines.Local(ctx, q.In)
+	engines, err := s.engines(q.In)
+	if err != nil {
+		return nil, err
+	}
+	space, err := engines.Local(ctx, q.In)
 	if err != nil {
 		return nil, err
 	}

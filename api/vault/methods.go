@@ -5,7 +5,9 @@ import (
 	"log/slog"
 
 	"supercluster/api/core"
+	"supercluster/api/internal/logins"
 	"supercluster/api/rpc"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry/access"
 )
 
@@ -41,12 +43,16 @@ func (m *Method) guard(op operation) operation {
 		}
 		err = h.Calls.Serve(req.http, m, req.need(req.capability, req.policyPath()), func(ctx context.Context) (err error) {
 			if req.ctx = ctx; req.space == nil {
-				if req.space, err = h.Engines.Latest(ctx, req.in()); err != nil {
+				if req.space, err = h.open(ctx, req, (*vaultengines.Engines).Latest); err != nil {
 					return err
 				}
 			}
 			if m.Row.Class == core.ClassWrite {
 				req.space.Author = h.Author(ctx)
+				if !req.space.IsIn(h.Engines) {
+					req.space.Author.Propose = nil // it writes to the region's store
+					req.space.Author.Origin = h.Logins.Origin(h.Logins.Realm(logins.Vault, req.in()))
+				}
 			}
 			resp, err = op(h, req)
 			return err

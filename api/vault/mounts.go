@@ -11,6 +11,7 @@ import (
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/compat/vaultengines"
+	"supercluster/registry"
 )
 
 const (
@@ -56,24 +57,47 @@ func describeMount(m *vaultengines.Mount) object {
 	}
 }
 
-// enginesFor returns nil for a caller without a permission on any secret or path of the namespace. It then gets
+// seesMounts is false for a caller without a permission on any secret or path of the namespace. It then gets
 // only the built-in mount, and so learns nothing of the others.
-func (h *Handler) enginesFor(req *request) *vaultengines.Engines {
-	if h.kvOnly() || !req.usesSecrets() && !req.caller.Allows(req.need(capRead, "").ForAnyName()) {
-		return nil
+func (h *Handler) seesMounts(req *request) bool {
+	return !h.kvOnly() && (req.usesSecrets() || req.caller.Allows(req.need(capRead, "").ForAnyName()))
+}
+
+// opener is Engines.Local or Engines.Latest.
+type opener = func(*vaultengines.Engines, context.Context, registry.NamespaceKey) (*vaultengines.Space, error)
+
+// open returns the mounts of a namespace from the store that has them. The result is never nil.
+func (h *Handler) open(ctx context.Context, req *request, how opener) (space *vaultengines.Space, err error) {
+	if h.EnginesOf == nil {
+		return how(h.Engines, ctx, req.in())
 	}
-	return h.Engines
+	space = &vaultengines.Space{}
+	err = core.WhileMoving(ctx, func() error {
+		all, err := h.EnginesOf(req.in())
+		if err == nil {
+			space, err = how(all, ctx, req.in())
+		}
+		return cmp.Or(err, space.CheckHold())
+	})
+	return space, err
+}
+
+// openVisible is open for a caller that has not been authorized.
+func (h *Handler) openVisible(ctx context.Context, req *request, how opener) (*vaultengines.Space, error) {
+	if !h.seesMounts(req) {
+		return how(nil, ctx, req.in())
+	}
+	return h.open(ctx, req, how)
 }
 
 // openMounts returns the mounts of the namespace, for a request about a path.
 func (h *Handler) openMounts(req *request, path string) (*vaultengines.Space, error) {
-	all := h.enginesFor(req)
 	if _, builtIn := onMount(path); builtIn { // while it is enabled, these requests need not wait for the leader
-		if space, err := all.Local(req.ctx, req.in()); err != nil || !mountAt(space, mount).Off() {
+		if space, err := h.openVisible(req.ctx, req, (*vaultengines.Engines).Local); err != nil || !mountAt(space, mount).Off() {
 			return space, err
 		}
 	}
-	return all.Latest(req.ctx, req.in())
+	return h.openVisible(req.ctx, req, (*vaultengines.Engines).Latest)
 }
 
 // seesMount reports whether a list of mounts, or a request about one, shows a mount.
@@ -87,10 +111,10 @@ const leaderWait = time.Second
 func (h *Handler) describeMounts(req *request) (object, error) {
 	ctx, cancel := context.WithTimeout(req.ctx, leaderWait)
 	defer cancel()
-	space, err := h.enginesFor(req).Latest(ctx, req.in())
+	space, err := h.openVisible(ctx, req, (*vaultengines.Engines).Latest)
 	if err != nil {
 		req.warn("The leader did not respond, so the list may lack recent changes.")
-		space, err = h.enginesFor(req).Local(req.ctx, req.in())
+		space, err = h.openVisible(req.ctx, req, (*vaultengines.Engines).Local)
 	}
 	all := object{}
 	for _, m := range space.Mounts {

@@ -53,4 +53,6 @@ const (
 	GroupIdentity  uint8 = 60 // region: get the identity of a group; open to the servers of its member regions
 	GroupConsent   uint8 = 61 // group: get whether the node may host a replica of a group
 	GroupAdmin     uint8 = 66 // group: get the federation status of a group from its leader, or have it lift the fence
+	GroupKeys      uint8 = 70 // group: get the keys that encrypt the key ring of a group; refused to its witness
+	GroupAwait     uint8 = 71 // group: wait until the view of a replica has a revision
 )

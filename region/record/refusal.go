@@ -1,6 +1,10 @@
 package record
 
-import "supercluster/internal/base/fault"
+import (
+	"errors"
+
+	"supercluster/internal/base/fault"
+)
 
 // refusals maps each status other than OK to the kind of its fault, and to a text for results without a detail.
 var refusals = [...]struct {
@@ -45,11 +49,17 @@ func (r *Result) Fault(op *Op) error {
 		text = detailReplacer.Replace(r.Detail)
 	}
 	e := fault.New(kind, "%s", text).WithRevision(r.Revision)
+	if r.Status == StatusHeld {
+		e.Err = ErrHeld
+	}
 	if r.Status == StatusNotHome && r.Home == [16]byte{} && !r.Duplicate {
 		e.RetryAfter = MoveRetryNanos
 	}
 	return e
 }
+
+// ErrHeld is the cause of an error that passes once the data of a namespace has moved to another store.
+var ErrHeld = errors.New("the namespace is held")
 
 // MoveRetryNanos is the RetryAfter that marks an error of the kind NotHome as the result of a move.
 const MoveRetryNanos = 100e6
@@ -59,5 +69,5 @@ const MoveRetryNanos = 100e6
 // whether it ran before.
 func (op *Op) race() bool {
 	return op.Type == OpClaim || op.Type == OpTick || op.Type >= OpPeer && op.Type < OpSetQuota ||
-		op.Type == OpRenew || op.Hold != nil && op.Hold.Release || op.Revoke != nil && op.Revoke.Term != 0
+		op.Type == OpRenew || op.Transfer != nil || op.Hold != nil && op.Hold.Release || op.Revoke != nil && op.Revoke.Term != 0
 }

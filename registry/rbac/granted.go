@@ -118,12 +118,30 @@ func (p *Policy) Children(parent string) iter.Seq[*Token] {
 
 // Parent returns the parent of a token, or nil if it has none or the parent is gone.
 func (p *Policy) Parent(t *Token) *Token {
+	if origin := t.GetGrant().GetParentRegion(); origin != "" {
+		if parent, ok := p.Token(t.GetGrant().GetParent()); ok && p.IsOrigin(origin) && parent.IsRegional() {
+			return parent
+		}
+		return nil
+	}
 	// A parent is older than its child, which rules out cycles. Neither has a revision before it is stored.
 	if parent, ok := p.Token(t.GetGrant().GetParent()); ok && (parent.Created < t.Created || t.Created == 0 && parent.Created != 0) {
 		return parent
 	}
 	return nil
 }
+
+// IsRegional reports whether a token stays in its region when the data of a namespace moves to another store.
+func (t *Token) IsRegional() bool { return t.GetGrant() == nil || t.GetGrant().GetInherits() }
+
+// IsOrigin reports whether a value of StoredGrant.parent_region names this region.
+func (p *Policy) IsOrigin(origin string) bool {
+	id, _, _ := strings.Cut(origin, "/")
+	return id != "" && id == p.RegionID()
+}
+
+// RegionID returns the ID of the region or the group whose records these are. It is empty without federation.
+func (p *Policy) RegionID() string { return p.regionAt(record.ScopeRegion).ID }
 
 // Supported reports whether the tenant, the owners and the ancestors of a token with a grant still exist.
 // It is true for any other token.
@@ -135,7 +153,7 @@ func (p *Policy) Supported(t *Token) bool {
 		if owner, ok := p.Setting(g.GetOwner()); g.GetOwner() != "" && (!ok || owner.Created != g.GetOwnerCreated()) {
 			return false
 		}
-		if g.GetParent() == "" {
+		if g.GetParent() == "" || g.GetParentRegion() != "" && !p.IsOrigin(g.GetParentRegion()) {
 			break
 		}
 		if t = p.Parent(t); t == nil {

@@ -40,6 +40,8 @@ type Keys struct {
 	// Problem is the reason why a configured file cannot be used.
 	Problem error
 
+	// Managed is set if no operator provides the keys. Problem then explains any missing one.
+	Managed bool
 	// held are former key files that stored certificates or webhooks still need. They exist only in memory.
 	held []*envelope.Key
 }
@@ -132,6 +134,9 @@ func (k *Keys) unwrap(ctx context.Context, stored *pb.StoredKey) (*unwrapped, er
 
 // lacks explains that no configured file has a key.
 func (k *Keys) lacks(subject, id string) *fault.Error {
+	if k.Managed && k.Problem != nil {
+		return asFault(k.Problem)
+	}
 	has := "secrets.key is not set"
 	if k.Problem != nil {
 		has = asFault(k.Problem).Message

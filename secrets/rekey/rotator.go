@@ -7,6 +7,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
+	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/secrets/keyring"
 	"supercluster/secrets/store"
@@ -88,6 +89,9 @@ func (r *Rotator) replace(ctx context.Context, records []record.Record, writer r
 		txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: rec.Key, Value: rec.Value, Attributes: record.Attributes{Flags: rec.Attributes.Flags}})
 	}
 	op := record.Op{Type: record.OpTxn, Tenant: records[0].Key.Tenant, Txn: txn}
+	if x := transferOf(r.views.View(), records); x != nil {
+		op.Type, op.Transfer = record.OpTransfer, x
+	}
 	res, err := r.region.Propose(ctx, op)
 	if err == nil {
 		err = res.Fault(&op)
@@ -96,6 +100,19 @@ func (r *Rotator) replace(ctx context.Context, records []record.Record, writer r
 		return false, fault.Wrap(fault.Unavailable, err, "the region did not confirm a step of the rotation").WithHint("repeat the call")
 	}
 	return err == nil && res.Txn.Succeeded, err
+}
+
+// transferOf returns what lets a transaction replace the records of a held namespace, or nil if theirs is not held.
+func transferOf(v *registry.View, records []record.Record) *record.Transfer {
+	o := state.OwnerOf(records[0].Key, records[0].Value)
+	x := &record.Transfer{Tenant: o.Tenant, Namespace: o.Namespace, Epoch: v.HoldAt(record.Key{Tenant: o.Tenant, Namespace: o.Namespace})}
+	if x.Epoch == 0 {
+		return nil
+	}
+	for _, rec := range records {
+		x.Lineages = append(x.Lineages, record.Lineage{CreateRevision: rec.CreateRevision, Version: rec.Version})
+	}
+	return x
 }
 
 // values returns the range of all secret values in a namespace.

@@ -163,7 +163,7 @@ func (t *term) affectsAll(rec *record.Record) bool {
 	k := rec.Key
 	if k.Kind == record.KindSetting {
 		group, _, _ := strings.Cut(k.Name, "/")
-		return slices.Contains([]string{"link", "channel", "fence", "healing"}, group) || strings.HasPrefix(k.Name, rbac.SharingPrefix)
+		return slices.Contains([]string{"link", "channel", "fence", "healing", "hold"}, group) || strings.HasPrefix(k.Name, rbac.SharingPrefix)
 	}
 	return k.Kind == record.KindRegion && t.regionChanged(rec)
 }
@@ -308,6 +308,9 @@ func (t *term) step(ctx context.Context, id secretID) {
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	ref, _, ok := find(t.cfg.Views.View(), id)
+	if t.cfg.Views.View().Hold(ref.NamespaceKey) != 0 { // it stays tracked, and is marked again when the hold ends
+		return
+	}
 	var in, out outcome
 	var inErr, outErr error
 	if ok && id.certificate {

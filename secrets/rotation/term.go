@@ -95,15 +95,22 @@ func (t *term) enqueue(e *entry) {
 
 func (t *term) notify() { lifecycle.Wake(t.wake) }
 
+// heldPause is how often the leader checks whether the namespace of a due secret is still held.
+const heldPause = time.Second
+
 // dispatch starts the due jobs that have a free slot, and returns the time until the next is due.
 func (t *term) dispatch(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	sleep, full := maxSleep, map[pool]bool{}
+	sleep, full, v := maxSleep, map[pool]bool{}, t.cfg.View()
 	t.queue.byTime.Scan(func(e *entry) bool {
 		if e.due.After(now) {
 			sleep = min(sleep, e.due.Sub(now))
 			return false
+		}
+		if v.Hold(e.ref.NamespaceKey) != 0 { // another store rotates it, or is about to
+			sleep = min(sleep, heldPause)
+			return true
 		}
 		if lane := (pool{e.ref.Tenant, e.target}); t.busy[e.ref] == nil && !full[lane] {
 			if full[lane] = !t.scheduled.take(e.pools()); !full[lane] {

@@ -31,6 +31,8 @@ const maxAttempts = 100
 // errUnchanged abandons a change that has no writes.
 var errUnchanged = errors.New("nothing to change")
 
+var errMoving = fault.Wrap(fault.Unavailable, record.ErrHeld, "the data of the namespace is moving to another store; try again")
+
 // Draft collects the writes of one change. Its Realm does not show them.
 type Draft struct {
 	*Realm
@@ -64,16 +66,42 @@ func (d *Draft) CheckUsable(t *rbac.Token) error {
 
 // Change commits the writes of build, which it calls again if the realm changes concurrently. The caller
 // must have been authorized. When Change returns, the view of this node shows the result.
-func (s *Service) Change(ctx context.Context, c *core.Caller, api string, in registry.NamespaceKey, build func(*Draft) error) (res record.Result, err error) {
+func (s *Service) Change(
+	ctx context.Context, c *core.Caller, api string, in registry.NamespaceKey, build func(*Draft) error,
+) (res record.Result, err error) {
+	err = core.WhileMoving(ctx, func() error {
+		r := s.Realm(api, in)
+		if err = r.err; err == nil {
+			res, err = s.change(ctx, c, r, build)
+		}
+		return err
+	})
+	return res, err
+}
+
+// ChangeIn is Change for a realm that may come from Regional or GrantOf.
+func (s *Service) ChangeIn(ctx context.Context, c *core.Caller, r *Realm, build func(*Draft) error) (record.Result, error) {
+	if r.regional {
+		return s.change(ctx, c, r, build)
+	}
+	return s.Change(ctx, c, r.API, r.Name, build)
+}
+
+func (s *Service) change(ctx context.Context, c *core.Caller, r *Realm, build func(*Draft) error) (res record.Result, err error) {
 	var d *Draft
 	for range maxAttempts {
-		res, err = s.cfg.Core.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
+		res, err = r.store.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
 			txn.Needs = record.LevelRecovery
-			d = &Draft{Realm: realmOf(v, api, in), author: c.Principal.Name, secrets: s.cfg.Secrets, txn: txn, writes: map[string]int{}}
+			d = &Draft{Realm: realmOf(r.store, v, r.API, r.Name), author: c.Principal.Name, txn: txn, writes: map[string]int{}}
+			if d.secrets, d.regional = r.store.Secrets(), r.regional; v.Hold(r.Name) != 0 && !r.regional {
+				return errMoving // the view may lack what the other store has
+			}
 			if err := d.check(); err != nil {
 				return err
 			}
-			d.usage, d.checkToken = s.usageOf(d.tenant), s.cfg.CheckToken
+			if d.usage = s.usageOf(d.Realm); r.store == s.cfg.Core {
+				d.checkToken = s.cfg.CheckToken
+			}
 			if err := build(d); err != nil {
 				return err
 			}
@@ -84,6 +112,12 @@ func (s *Service) Change(ctx context.Context, c *core.Caller, api string, in reg
 		}
 		if gone := d != nil && d.discards && fault.Is(err, fault.NotFound); !gone && !fault.Is(err, fault.Conflict) {
 			break
+		}
+	}
+	if err == nil && d != nil && (d.discards || d.exclusive) {
+		r.store.Spread(ctx, res)
+		if r.regional {
+			r.store.Revoked(ctx)
 		}
 	}
 	if err == nil && d != nil && len(d.tokens.Notes) > 0 {
@@ -115,6 +149,12 @@ func (d *Draft) finish() error {
 		d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnPut, Key: key})
 	}
 	return nil
+}
+
+// CanKeepSecrets reports whether the store has a key for Spec.KeepSecret.
+func (d *Draft) CanKeepSecrets() bool {
+	key, err := d.secrets.Resolve("")
+	return key != nil && err == nil
 }
 
 // Needs makes the change require a feature level.

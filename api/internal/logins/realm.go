@@ -1,12 +1,14 @@
 package logins
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"iter"
 	"strings"
 	"time"
 
+	"supercluster/api/core"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -21,15 +23,20 @@ type Realm struct {
 	API  string
 	Name registry.NamespaceKey
 
+	store             *core.Core
 	view              *registry.View
 	policy            *rbac.Policy
 	tenant, namespace uint32
 	// prefix starts the names of its settings. It is empty if the namespace does not exist.
 	prefix string
+	// regional is set for the part of a realm that has stayed in the region, while the rest is in the group.
+	regional bool
+	// err is why the store of the namespace cannot be used. The prefix is then empty.
+	err error
 }
 
-func realmOf(v *registry.View, api string, in registry.NamespaceKey) *Realm {
-	r := &Realm{API: api, Name: registry.NamespaceOf(in.Tenant, in.Namespace), view: v, policy: v.Policy()}
+func realmOf(store *core.Core, v *registry.View, api string, in registry.NamespaceKey) *Realm {
+	r := &Realm{API: api, Name: registry.NamespaceOf(in.Tenant, in.Namespace), store: store, view: v, policy: v.Policy()}
 	var exists bool
 	if r.tenant, r.namespace, exists = v.NamespaceIDs(r.Name.Tenant, r.Name.Namespace); exists {
 		r.prefix = rbac.RealmName(r.tenant, r.namespace, api)
@@ -38,21 +45,35 @@ func realmOf(v *registry.View, api string, in registry.NamespaceKey) *Realm {
 }
 
 // realmOfToken returns the realm of a token with a grant, or nil if its namespace was deleted.
-func realmOfToken(v *registry.View, t *rbac.Token) *Realm {
-	g := t.GetGrant()
-	in, exists := v.NamespaceNamed(t.GetTenantId(), g.GetNamespaceId())
+func realmOfToken(l Located) *Realm {
+	in, exists := l.Namespace()
 	if !exists {
 		return nil
 	}
-	return realmOf(v, g.GetApi(), in)
+	r := realmOf(l.store, l.view, l.GetGrant().GetApi(), in)
+	r.regional = l.IsRegional() && l.store.Reads.InGroup(in)
+	return r
+}
+
+// Err returns why the store of the namespace cannot be used, or nil.
+func (r *Realm) Err() error { return r.err }
+
+// Index returns the revision of access control in the store of the realm.
+func (r *Realm) Index() uint64 { return r.view.At().System }
+
+// AwaitChange waits until the store of the realm has passed an index, or ctx ends.
+func (r *Realm) AwaitChange(ctx context.Context, index uint64) {
+	if r.store != nil {
+		_ = r.store.Views().Wait(ctx, record.Positions{System: index + 1}) // the wait may end without a change
+	}
 }
 
 // Exists reports whether the namespace exists.
 func (r *Realm) Exists() bool { return r.prefix != "" }
 
 func (r *Realm) check() error {
-	if r.Exists() {
-		return nil
+	if r.Exists() || r.err != nil {
+		return r.err
 	}
 	err := fault.New(fault.NotFound, "namespace %.64q does not exist in tenant %.64q", r.Name.Namespace, r.Name.Tenant)
 	err.Field = "namespace"
@@ -97,7 +118,7 @@ func (r *Realm) Names(prefix string) iter.Seq[string] {
 func Load[T any](r *Realm, name string) (*T, error) {
 	s, ok := r.Get(name)
 	if !ok {
-		return nil, nil
+		return nil, r.err
 	}
 	v := new(T)
 	if json.Unmarshal(s.Value, v) != nil { // the error could quote the record
@@ -140,7 +161,7 @@ func (r *Realm) UnusableWith(secret string) (*rbac.Token, bool) {
 
 func (r *Realm) own(t *rbac.Token) (*rbac.Token, bool) {
 	if t == nil || !r.Exists() || t.GetTenantId() != r.tenant || t.GetGrant().GetNamespaceId() != r.namespace ||
-		t.GetGrant().GetApi() != r.API || Ended(r.view, t, time.Now()) {
+		t.GetGrant().GetApi() != r.API || r.regional && !t.IsRegional() || Ended(r.view, t, time.Now()) {
 		return nil, false
 	}
 	return t, true

@@ -4,12 +4,10 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
@@ -37,6 +35,9 @@ func (s *Service) Register(api string, compile Compiler) { s.compilers[api] = co
 // Evaluate compiles a grant. Tokens with the same policies share the result until the realm changes.
 func (s *Service) Evaluate(r *Realm, g *pb.StoredGrant) *Evaluated {
 	key := binary.AppendUvarint(append(make([]byte, 0, 128), r.prefix...), r.Revision())
+	if r.store != nil {
+		key = binary.AppendUvarint(key, r.store.Serial())
+	}
 	for _, list := range [...][]string{g.GetPolicies(), g.GetRoles()} {
 		key = binary.AppendUvarint(key, uint64(len(list)))
 		for _, name := range list {
@@ -88,46 +89,50 @@ func (c *inheritedRights) of(policy *rbac.Policy, t *rbac.Token) *access.Rights 
 // Complete gives a caller whose token has a grant its rights. api is the API that it calls. A token of the
 // Vault API is valid only there, because that API enforces its networks and its number of uses.
 func (s *Service) Complete(p *access.Principal, api string) error {
-	v := s.cfg.Views.View()
-	t, ok := v.Policy().Token(p.Credential.Accessor)
+	t, err := s.WithAccessor(p.Credential.Accessor)
 	switch {
-	case !ok || t.GetGrant() == nil || Ended(v, t, time.Now()):
+	case err != nil:
+		return err
+	case t.Token == nil || t.GetGrant() == nil || s.ended(t):
 		return fault.New(fault.Unauthenticated, "the token of %q has expired or was revoked", p.Name).WithHint("log in again")
 	case t.GetGrant().GetApi() == Vault && api != Vault:
 		return fault.New(fault.Unauthenticated, "the token of %q is valid only for the Vault API", p.Name).
 			WithHint("create a token for this API with `supercluster token create`")
 	}
-	*p = s.principal(v, t)
+	*p = s.principal(t)
 	return nil
 }
 
 // PrincipalOf returns the caller that presents a valid token of a realm.
 func (s *Service) PrincipalOf(r *Realm, t *rbac.Token) access.Principal {
-	return s.principal(r.view, t)
+	return s.principal(Located{t, r.store, r.view})
 }
 
 // principal requires a token that has not ended.
-func (s *Service) principal(v *registry.View, t *rbac.Token) access.Principal {
-	policy, g := v.Policy(), t.GetGrant()
+func (s *Service) principal(l Located) access.Principal {
+	policy, t, g := l.Policy(), l.Token, l.GetGrant()
 	if g == nil {
 		return access.Principal{Identity: policy.Identity(t), Rights: s.inherited.of(policy, t)}
 	}
-	p, parent := rbac.GrantedPrincipal(t), policy.Parent(t)
-	if g.GetInherits() && parent != nil {
-		inherited := s.principal(v, parent)
+	p, parent := rbac.GrantedPrincipal(t), Located{policy.Parent(t), l.store, l.view}
+	if parent.Token == nil {
+		parent, _ = s.regionalParent(l)
+	}
+	if g.GetInherits() && parent.Token != nil {
+		inherited := s.principal(parent)
 		p.Tenant, p.Namespace, p.Rights, p.Limit = inherited.Tenant, inherited.Namespace, inherited.Rights, inherited.Limit
 		return p
 	}
-	r := realmOfToken(v, t)
+	r := realmOfToken(l)
 	if r == nil {
 		return p
 	}
 	p.Tenant, p.Namespace, p.Rights = r.Name.Tenant, r.Name.Namespace, s.Evaluate(r, g).Rights
-	if parent == nil {
+	if parent.Token == nil {
 		return p
 	}
 	// Under Vault's rule, a child can exceed its parent, but only while the parent could create it again.
-	creator := s.principal(v, parent)
+	creator := s.principal(parent)
 	create := core.On(access.VerbUse, access.KindVaultPath, p.Tenant, p.Namespace, access.VaultName("update", "auth/token/create"))
 	if !r.UnrestrictedGrants() || !creator.Allows(create) {
 		p.Limit = access.LimitTo(creator)
@@ -140,13 +145,9 @@ func (s *Service) GrantOf(p *access.Principal) (*Realm, *rbac.Token, bool) {
 	if !p.Credential.Granted {
 		return nil, nil, false
 	}
-	v := s.cfg.Views.View()
-	t, ok := v.Policy().Token(p.Credential.Accessor)
-	if !ok {
-		return nil, nil, false
-	}
-	r := realmOfToken(v, t)
-	return r, t, r != nil
+	l, _ := s.WithAccessor(p.Credential.Accessor)
+	r := realmOfToken(l)
+	return r, l.Token, r != nil
 }
 
 // Review rejects a change that grants a permission in after which neither its author nor before has. what

@@ -46,15 +46,15 @@ func (s *Service) Secret(r *Realm, name string) (string, error) {
 	if proto.Unmarshal(stored.Value, sealed) != nil {
 		return "", fault.New(fault.Corrupt, "cannot decode the secret of %q", name)
 	}
-	text, err := rbac.Open(s.cfg.Secrets, rbac.SettingKey(stored.Name), sealed)
+	text, err := rbac.Open(r.store.Secrets(), rbac.SettingKey(stored.Name), sealed)
 	return string(text), err
 }
 
 // SecretOf returns a token that was issued with KeepSecret, and "" for any other.
-func (s *Service) SecretOf(t *rbac.Token) (string, error) {
+func (r *Realm) SecretOf(t *rbac.Token) (string, error) {
 	if t.GetGrant().GetSealed() == nil {
 		return "", nil
 	}
-	text, err := rbac.Open(s.cfg.Secrets, t.RecordKey(), t.GetGrant().GetSealed())
+	text, err := rbac.Open(r.store.Secrets(), t.RecordKey(), t.GetGrant().GetSealed())
 	return string(text), err
 }

@@ -15,7 +15,6 @@ import (
 	"supercluster/internal/security/sourcelimit"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
-	"supercluster/secrets/envelope"
 )
 
 // The APIs that have realms.
@@ -28,8 +27,6 @@ const (
 type Config struct {
 	Core  *core.Core
 	Views core.Views
-	// Secrets is nil if the server has no key.
-	Secrets *envelope.Key
 	// AllowLinkLocal allows login methods to connect to link-local addresses.
 	AllowLinkLocal bool
 	// IsServer, if set, reports the addresses of the region's servers, to which login methods must not connect.
@@ -87,15 +84,29 @@ func (s *Service) Close() {
 
 // Realm returns a realm as this node has it. Its namespace may not exist.
 func (s *Service) Realm(api string, in registry.NamespaceKey) *Realm {
-	return realmOf(s.cfg.Views.View(), api, in)
+	store, err := s.cfg.Core.StoreOf(registry.NamespaceOf(in.Tenant, in.Namespace))
+	if err != nil {
+		return s.unavailable(api, in, err)
+	}
+	return realmOf(store, store.Reads.Current(), api, in)
 }
 
-// Policy returns the access control records that this node has.
+// unavailable returns a realm that has nothing, because its store cannot be used.
+func (s *Service) unavailable(api string, in registry.NamespaceKey, cause error) *Realm {
+	v := s.cfg.Views.View()
+	return &Realm{API: api, Name: registry.NamespaceOf(in.Tenant, in.Namespace), view: v, policy: v.Policy(), err: cause}
+}
+
+// Policy returns the access control records of the region, as this node has them.
 func (s *Service) Policy() *rbac.Policy { return s.cfg.Views.View().Policy() }
 
 // Latest returns a realm with every acknowledged change.
 func (s *Service) Latest(ctx context.Context, api string, in registry.NamespaceKey) (*Realm, error) {
-	if err := s.cfg.Core.Reads.CatchUp(ctx); err != nil {
+	store, err := s.cfg.Core.AwaitStore(ctx, registry.NamespaceOf(in.Tenant, in.Namespace))
+	if err == nil {
+		err = store.Reads.CatchUp(ctx)
+	}
+	if err != nil {
 		return nil, err
 	}
 	r := s.Realm(api, in)

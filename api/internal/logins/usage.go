@@ -46,7 +46,11 @@ func (u *usage) take(size int, now time.Time, measure func() int) bool {
 // tenantUsage keeps tokens apart from objects, so that logins cannot prevent the change of a policy.
 type tenantUsage struct{ tokens, objects usage }
 
-func (s *Service) usageOf(tenant uint32) *tenantUsage {
+func (s *Service) usageOf(r *Realm) *tenantUsage {
+	tenant := struct {
+		id      uint32
+		inGroup bool
+	}{r.tenant, r.store != s.cfg.Core}
 	u, ok := s.usage.Load(tenant)
 	if !ok {
 		u, _ = s.usage.LoadOrStore(tenant, &tenantUsage{})

@@ -61,7 +61,9 @@ func (t *term) reconcile(ctx context.Context, now time.Time) {
 		t.settled = v
 		wanted := map[record.Key]acmespec.State{}
 		for _, in := range registry.ACMENamespaces(v) {
-			maps.Copy(wanted, registry.WantedCertificates(v, in))
+			if v.Hold(in) == 0 && (t.cfg.Stores == nil || t.cfg.Stores(in)) {
+				maps.Copy(wanted, registry.WantedCertificates(v, in))
+			}
 		}
 		t.noteUnused(v, wanted, now)
 		for key, next := range wanted {
@@ -84,7 +86,7 @@ func (t *term) noteUnused(v *registry.View, wanted map[record.Key]acmespec.State
 	before := t.unusedSince
 	t.unusedSince = map[record.Key]time.Time{}
 	for key, c := range registry.ACMECertificates(v) {
-		if _, used := wanted[key]; used || !c.Message.GetAutomatic() {
+		if _, used := wanted[key]; used || !c.Message.GetAutomatic() || v.HoldAt(key) != 0 {
 			continue
 		}
 		t.unusedSince[key] = cmp.Or(before[key], now)

@@ -49,6 +49,8 @@ type Config struct {
 	// creates nor deletes automatic certificates.
 	KeepUnused time.Duration
 	Log        *slog.Logger
+	// Stores, if set, selects the namespaces whose certificates are in this store. A held one never is.
+	Stores func(registry.NamespaceKey) bool
 
 	directories *directories
 }
@@ -114,7 +116,7 @@ func (r *Runner) Lead(ctx context.Context) {
 func (t *term) cancelOutdated(v *registry.View) {
 	for key, x := range t.tasks {
 		c, ok := registry.ACMECertificate(v, key)
-		if ok && c.CreateRevision == x.created && proto.Equal(c.Message.GetAcme(), x.settings) {
+		if ok && v.HoldAt(key) == 0 && c.CreateRevision == x.created && proto.Equal(c.Message.GetAcme(), x.settings) {
 			x.settings = c.Message.GetAcme() // identical pointers compare fast
 			continue
 		}
@@ -143,6 +145,9 @@ func (t *term) startDue(ctx context.Context, v *registry.View, now time.Time) {
 	before := t.tenants
 	t.tenants = map[uint32]*tenant{}
 	for key, c := range registry.ACMECertificates(v) {
+		if v.HoldAt(key) != 0 {
+			continue
+		}
 		if known := before[key.Tenant]; known != nil {
 			t.tenants[key.Tenant] = known
 		} else if t.tenants[key.Tenant] == nil {

@@ -15,6 +15,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/registry/rbac"
 	"supercluster/secrets/rotation"
 )
 
@@ -55,6 +56,8 @@ type Holder struct {
 	Accessor string `json:"accessor,omitempty"`
 	Origin   string `json:"origin,omitempty"`
 	Tenant   string `json:"tenant,omitempty"`
+	// Region is set if the token is in another store. It has the form of StoredGrant.parent_region.
+	Region string `json:"region,omitempty"`
 	// Until is the expiry of a credential that cannot be renewed, such as a JWT or a batch token.
 	Until time.Time `json:"until,omitzero"`
 }
@@ -72,15 +75,44 @@ func (l *Lease) over(v *registry.View, now time.Time) bool {
 	if l.Ended || !now.Before(l.Expires) {
 		return true
 	}
-	if l.Holder.Accessor == "" {
+	if l.Holder.Accessor == "" || l.Holder.Region != "" && !v.Policy().IsOrigin(l.Holder.Region) {
 		return false
 	}
+	token := l.Holder.Token(v.Policy())
+	return token == nil || v.Policy().Ended(token, now)
+}
+
+// Token returns the token of a holder, or nil.
+func (h *Holder) Token(all *rbac.Policy) *rbac.Token {
 	var id *pb.Identity
-	if l.Holder.Origin != "" {
-		id = &pb.Identity{Tenant: l.Holder.Tenant, Shared: &pb.SharedToken{Origin: l.Holder.Origin}}
+	if h.Origin != "" {
+		id = &pb.Identity{Tenant: h.Tenant, Shared: &pb.SharedToken{Origin: h.Origin}}
 	}
-	token, ok := v.Policy().TokenOf(id, l.Holder.Accessor)
-	return !ok || v.Policy().Ended(token, now)
+	if token, ok := all.TokenOf(id, h.Accessor); ok {
+		return token
+	}
+	return nil
+}
+
+// EditHolders changes the holders of the leases that have not ended. edit reports whether it has changed one, and ends its
+// lease by setting Until.
+func (s *Space) EditHolders(ctx context.Context, edit func(*Holder) bool) error {
+	for l, err := range s.leases(ctx, "") {
+		if err == nil && !l.Ended && edit(&l.Holder) {
+			err = s.change(ctx, nil, func(t *txn) error {
+				l, err := watch[Lease](ctx, t, leasePrefix+l.ID)
+				if l == nil || err != nil || !edit(&l.Holder) {
+					return err
+				}
+				l.Ended = l.Ended || !l.Holder.Until.IsZero() && l.Holder.Until.Before(time.Now())
+				return t.put(leasePrefix+l.ID, l)
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // extend makes a lease expire after ttl, or as late as its limits allow.
@@ -125,6 +157,9 @@ func (s *Space) Issue(ctx context.Context, m *Mount, role string, caller *access
 		return nil, "", err
 	}
 	l := &Lease{ID: m.Path + "creds/" + role + "/" + newID(24), Mount: m.ID, Connection: r.Connection, Role: role, Holder: holderOf(caller)}
+	if l.Holder.Accessor != "" && l.Holder.Token(s.view().Policy()) == nil {
+		l.Holder.Region = s.Author.Origin
+	}
 	l.Renew, l.Revoke = r.Renew, r.Revoke
 	password, stored := rand.Text(), false
 	l.Holder.Until = cmp.Or(deadline, l.Holder.Until)

@@ -193,7 +193,7 @@ func (t *term) dispatch(ctx context.Context, now time.Time) {
 	}
 	for at, keys := range due {
 		in, ok := v.NamespaceNamed(at.tenant, at.namespace)
-		if !ok || t.running[at.tenant] >= maxTenantJobs {
+		if !ok || v.Hold(in) != 0 || t.running[at.tenant] >= maxTenantJobs {
 			continue
 		}
 		t.busy[at] = true
@@ -213,7 +213,7 @@ func (t *term) dispatch(ctx context.Context, now time.Time) {
 // returns the leases for which that failed, and the first reason.
 func (t *term) reap(ctx context.Context, in registry.NamespaceKey, keys []record.Key) (failed []record.Key, failure error) {
 	s, err := t.Engines.Latest(ctx, in)
-	if err != nil {
+	if err != nil || s.view().Hold(in) != 0 {
 		return keys, err
 	}
 	var ended []*Lease

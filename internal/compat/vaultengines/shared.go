@@ -51,7 +51,7 @@ func (e *Engines) recordAll(ctx context.Context) (failure error) {
 	for tenant := range v.Tenants() {
 		for ns := range v.Namespaces(tenant.GetName()) {
 			s, err := e.Local(ctx, registry.NamespaceOf(tenant.GetName(), ns.GetName()))
-			if err == nil {
+			if err == nil && v.Hold(s.in) == 0 {
 				err = s.recordMounts(ctx, "")
 			}
 			failure = cmp.Or(failure, err)

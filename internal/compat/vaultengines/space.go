@@ -51,6 +51,8 @@ type Author struct {
 	registry.Write
 	// Propose has the meaning of the field of store.Change.
 	Propose func(context.Context, record.Op) (record.Result, error)
+	// Origin is the value of Holder.Region if the author's token is in another store than the Space.
+	Origin string
 	// Decide checks permissions of the author. Enable requires it.
 	Decide func([]access.Request) error
 }
@@ -92,6 +94,17 @@ func (s *Space) CatchUp(ctx context.Context) error {
 		}
 	}
 	return s.load(ctx)
+}
+
+// IsIn reports whether a Space belongs to some engines.
+func (s *Space) IsIn(e *Engines) bool { return s.engines == e }
+
+// CheckHold fails if the namespace is moving to another store, or has done so.
+func (s *Space) CheckHold() error {
+	if s.engines == nil || s.view().Hold(s.in) == 0 {
+		return nil
+	}
+	return fault.Wrap(fault.Unavailable, record.ErrHeld, "the data of the namespace is moving to another store; try again")
 }
 
 // Reload reads the mounts again, as this node has them.

@@ -38,6 +38,8 @@ type command struct {
 	// home is the current home of the namespace. target is the ID of the preferred region or the new home.
 	home   peering.Home
 	target string
+	// source is the ID of the region whose data moves to the group.
+	source string
 	// federated can be false in a dry run, so that the checks precede a step that cannot be undone.
 	federated bool
 }
@@ -182,7 +184,7 @@ func (c *command) enable(ctx context.Context) error {
 	if r, err := c.serving(); err == nil && sameMembers(r.members(), members, witness) && r.current().namespaces[c.ns].State != stateOff {
 		return c.begin(ctx, r, stateEnabling)
 	}
-	if err := cmp.Or(c.checkHomes(), c.checkRegions(ctx, members), c.count()); err != nil || c.req.GetDryRun() {
+	if err := cmp.Or(c.checkHomes(), c.checkRegions(ctx, members, witness), c.count()); err != nil || c.req.GetDryRun() {
 		return err
 	}
 	if err := c.found(members, witness); err != nil {
@@ -238,7 +240,8 @@ func (c *command) checkHomes() error {
 }
 
 // checkRegions asks all regions of the tenant whether they can hold the namespace, and the members whether they host the group.
-func (c *command) checkRegions(ctx context.Context, members []string) error {
+func (c *command) checkRegions(ctx context.Context, members []string, witness string) error {
+	answers := map[string]report{}
 	q := question{Tenant: c.ns.Tenant, Namespace: c.ns.Namespace, Federated: c.federated}
 	for _, id := range append(membersOf(c.cfg.Federation, c.space.Tenant), idOf(c.self)) {
 		var answer report
@@ -249,6 +252,7 @@ func (c *command) checkRegions(ctx context.Context, members []string) error {
 			answer, err = ask(ctx, c.cfg.Federation, id, c.space.Tenant, q)
 		}
 		name := c.name(idText(id))
+		answers[idText(id)] = answer
 		switch err := answer.explain(err, name); {
 		case err != nil:
 			return err
@@ -260,7 +264,7 @@ func (c *command) checkRegions(ctx context.Context, members []string) error {
 			return fault.New(fault.Conflict, "region %s hosts another group, and a region can host only one", name)
 		}
 	}
-	return nil
+	return c.chooseSource(answers, &pb.Group{Members: members, Witness: witness})
 }
 
 // count adds the placed records of the namespace to the response.
@@ -308,7 +312,8 @@ func (c *command) share(ctx context.Context, r *replica) error {
 func (c *command) disable(ctx context.Context) error {
 	hold, err := holdOf(c.cfg.Region, c.space.Tenant, c.space.Namespace)
 	inGroup := c.groupDocument(c.home.Region) != nil
-	if err != nil || !inGroup && hold == 0 {
+	r, notServing := c.serving()
+	if err != nil || !inGroup && hold == 0 && (notServing != nil || r.current().of(c.ns).State == stateOff) {
 		if c.target != "" && c.target != idText(c.home.Region) {
 			return cmp.Or(err, error(fault.New(fault.Conflict, "the home of namespace %q is region %s", c.ns.Namespace, c.home.Name).
 				WithHint("change it with `supercluster namespace move`")))
@@ -316,9 +321,8 @@ func (c *command) disable(ctx context.Context) error {
 		c.resp.Home = c.home.Name
 		return err
 	}
-	r, err := c.serving()
-	if err != nil {
-		return err
+	if notServing != nil {
+		return notServing
 	}
 	if !inGroup && c.target != "" && c.target != idText(c.home.Region) {
 		return fault.Field("home", "the namespace has not left region %s yet", c.home.Name)
@@ -327,12 +331,11 @@ func (c *command) disable(ctx context.Context) error {
 	}
 	c.target = cmp.Or(c.target, r.current().preferred, c.self)
 	c.resp.Home = c.name(c.target)
-	tenant, namespace, _ := r.views.View().NamespaceIDs(c.ns.Tenant, c.ns.Namespace)
-	if _, err := r.fresh(ctx); err != nil {
-		return err
+	all, err := r.fresh(ctx)
+	if err == nil && all.of(c.ns).Stored {
+		err = c.planReturn(r)
 	}
-	holdable := read(r.store, func(rows state.Reader) error { return state.Holdable(rows, tenant, namespace) })
-	if err := cmp.Or(holdable, checkRollouts(r.views.View(), c.ns), c.count()); err != nil {
+	if err := cmp.Or(err, checkRollouts(r.views.View(), c.ns), c.count()); err != nil {
 		return err
 	}
 	return c.begin(ctx, r, stateDisabling)
@@ -351,6 +354,11 @@ func (c *command) begin(ctx context.Context, r *replica, want string) error {
 		s = s.next(stateSurviving, c.target, c.principal)
 		err = r.update(ctx, c.ns, s, true)
 	case s.State != want || s.Home != c.target:
+		if s.State == stateOff && want == stateEnabling {
+			if s.Source = c.source; c.source == "" { // it was turned off after the checks
+				return errChanged
+			}
+		}
 		s = s.next(want, c.target, c.principal)
 		err = r.update(ctx, c.ns, s, false)
 	}

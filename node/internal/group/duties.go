@@ -32,6 +32,7 @@ func (r *replica) lead(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	all.Go(func() { r.followMembers(ctx) })
+	all.Go(func() { r.rotateKeys(ctx) })
 	started := map[registry.NamespaceKey]bool{}
 	for lifecycle.Sleep(ctx, dutyEvery) {
 		for ns := range r.current().namespaces {
@@ -47,7 +48,7 @@ func (r *replica) keep(ctx context.Context, ns registry.NamespaceKey) {
 	var held time.Time
 	for lifecycle.Sleep(ctx, dutyEvery) {
 		s := r.current().namespaces[ns]
-		if s.State == stateOff || s.State == stateSurviving && time.Since(held) < holdEvery {
+		if s.State == stateOff && s.Step == "" || s.State == stateSurviving && time.Since(held) < holdEvery {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, stepWithin)
@@ -82,6 +83,8 @@ func (r *replica) step(ctx context.Context, ns registry.NamespaceKey) error {
 		err = c.enable(ctx)
 	case stateDisabling:
 		err = c.disable(ctx)
+	case stateOff:
+		err = c.clear(ctx)
 	case stateSurviving:
 		if _, err = c.holdEverywhere(ctx); !final(err) {
 			err = nil // the status reports a region that is away
@@ -91,7 +94,7 @@ func (r *replica) step(ctx context.Context, ns registry.NamespaceKey) error {
 	if err != nil {
 		c.Waiting = err.Error()
 	}
-	if c.State == before.State && c.Waiting == before.Waiting {
+	if c.setting == before {
 		return err
 	}
 	return r.update(ctx, ns, c.setting, before.State == stateEnabling && c.State == stateSurviving)
@@ -99,22 +102,75 @@ func (r *replica) step(ctx context.Context, ns registry.NamespaceKey) error {
 
 // enable makes the group the only store that accepts the namespace's writes.
 func (c *change) enable(ctx context.Context) error {
+	if c.Stored {
+		return c.open(ctx)
+	}
+	err := c.bringIn(ctx)
+	if final(err) && !slices.ContainsFunc(c.homes(), func(h peering.Home) bool { return h.Here }) {
+		c.State, c.Step, c.Failure = stateOff, stepClear, err.Error()
+		return nil
+	}
+	return err
+}
+
+// bringIn takes the next step toward storing a namespace.
+func (c *change) bringIn(ctx context.Context) error {
+	switch c.Step {
+	case "":
+		return c.beginPass(ctx, stepCopy, c.ID-2)
+	case stepCopy, stepFinish:
+		return c.copying(c.Source)
+	case stepFailed:
+		return fault.New(fault.Conflict, "%s", c.Copying)
+	}
 	revision, err := c.holdEverywhere(ctx)
+	if err == nil && c.Step == stepCopied {
+		return c.beginPass(ctx, stepFinish, c.ID-1)
+	}
 	if err == nil {
 		err = c.move(ctx, idOf(c.doc.GetId()))
-	}
-	if final(err) && !slices.ContainsFunc(c.homes(), func(h peering.Home) bool { return h.Here }) {
-		c.State, c.Failure = stateOff, err.Error()
-		return nil
 	}
 	if err == nil && !c.hasAll() { // a prefix was placed or moved just before the holds
 		err = fault.New(fault.Busy, "a prefix of the namespace has not moved to the group yet")
 	}
-	if err == nil {
-		err = c.open(ctx, revision)
+	if err == nil { // fencing tokens keep increasing, and watches from an earlier store end as compacted
+		err = overtake(ctx, c.store, c.hold(0), revision, c.Principal)
 	}
 	if err == nil {
-		c.State = stateSurviving
+		c.Stored, c.Step = true, ""
+	}
+	return err
+}
+
+func (c *change) hold(epoch uint64) record.Hold {
+	return record.Hold{Tenant: c.space.Tenant, Namespace: c.space.Namespace, Epoch: epoch}
+}
+
+// beginPass gives the group's hold a new epoch, which stops the writes of earlier passes.
+func (c *change) beginPass(ctx context.Context, step string, epoch uint64) error {
+	err := placeHold(ctx, c.store, c.hold(epoch), c.Principal)
+	if err == nil {
+		c.Step, c.Copying = step, ""
+	}
+	return err
+}
+
+func (c *change) copying(region string) error {
+	return fault.New(fault.Busy, "region %s is copying the data%s", c.host.name(region), c.Copying)
+}
+
+// open lets the group serve a namespace whose data it has.
+func (c *change) open(ctx context.Context) error {
+	epoch, err := holdOf(c.store, c.space.Tenant, c.space.Namespace)
+	if err == nil && epoch > c.ID {
+		return errChanged
+	}
+	if hold := c.hold(epoch); err == nil && epoch != 0 {
+		hold.Release, hold.Writer = true, writer(c.Principal)
+		_, err = c.store.Propose(ctx, record.Op{Type: record.OpHold, Hold: &hold})
+	}
+	if err == nil {
+		c.State, c.Step = stateSurviving, ""
 	}
 	return err
 }
@@ -144,7 +200,8 @@ func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error
 		}
 	}
 	for _, id := range members {
-		answer, failed := ask(ctx, c.federation, id, c.space.Tenant, question{Tenant: c.name.Tenant, Namespace: c.name.Namespace, Epoch: c.ID})
+		q := question{Tenant: c.name.Tenant, Namespace: c.name.Namespace, Epoch: c.ID, Stored: c.Stored, Source: idText(id) == c.Source}
+		answer, failed := ask(ctx, c.federation, id, c.space.Tenant, q)
 		if failed = answer.explain(failed, c.federation.Homes().Name(id)); final(failed) && !final(err) {
 			err = failed
 		}
@@ -196,44 +253,71 @@ func prefixesOf(r *replica, in adoption.Space) (prefixes []string, err error) {
 	return prefixes, err
 }
 
-// open lets the group accept keys. Its revision first passes those of all regions, so that fencing tokens keep increasing, and
-// watches from an earlier store end as compacted.
-func (c *change) open(ctx context.Context, revision uint64) error {
-	epoch, err := holdOf(c.store, c.space.Tenant, c.space.Namespace)
-	if err != nil || epoch >= c.ID {
-		return cmp.Or(err, error(errChanged))
-	}
-	return overtake(ctx, c.store, record.Hold{Tenant: c.space.Tenant, Namespace: c.space.Namespace, Epoch: epoch}, revision, c.Principal)
-}
-
 // disable gives the namespace back to a region. The regions then release their holds by themselves.
 func (c *change) disable(ctx context.Context) error {
-	if obstacle := checkRollouts(c.views.View(), c.name); obstacle != nil && c.hasAll() { // it was started after the check
-		return c.giveUp(ctx, obstacle)
+	if c.Stored {
+		err := c.giveBack(ctx)
+		if final(err) { // requests would otherwise wait for the obstacle
+			c.State, c.Home, c.Failure, err = stateEnabling, cmp.Or(c.current().preferred, c.Home), err.Error(), nil
+		}
+		return err
 	}
-	err := placeHold(ctx, c.store, record.Hold{Tenant: c.space.Tenant, Namespace: c.space.Namespace, Epoch: c.ID}, c.Principal)
-	if fault.Is(err, fault.Conflict) { // a key was written after the check
-		c.State, c.Failure = stateSurviving, err.Error()
-		return nil
-	}
+	err := placeHold(ctx, c.store, c.hold(c.ID), c.Principal)
 	if err == nil && slices.ContainsFunc(c.homes(), func(h peering.Home) bool { return h.Here || h.Region == idOf(c.Home) }) {
 		err = c.move(ctx, idOf(c.Home))
 	}
 	if err == nil {
-		c.State = stateOff
+		c.State, c.Step = stateOff, stepClear
 	}
 	return err
 }
 
-// giveUp ends an attempt to disable the setting before anything has moved. Keys would otherwise wait for the obstacle.
-func (c *change) giveUp(ctx context.Context, obstacle error) error {
-	epoch, err := holdOf(c.store, c.space.Tenant, c.space.Namespace)
-	if err == nil && epoch == c.ID {
-		hold := &record.Hold{Tenant: c.space.Tenant, Namespace: c.space.Namespace, Epoch: epoch, Release: true, Writer: writer(c.Principal)}
-		_, err = c.store.Propose(ctx, record.Op{Type: record.OpHold, Hold: hold})
+// giveBack takes the next step of copying the data to the new home.
+func (c *change) giveBack(ctx context.Context) error {
+	if err := checkRollouts(c.views.View(), c.name); err != nil { // it was started after the check
+		return err
 	}
-	if err == nil { // enabling may have been cancelled before its last step
-		c.State, c.Home, c.Failure = stateEnabling, cmp.Or(c.current().preferred, c.Home), obstacle.Error()
+	switch c.Step {
+	case "":
+		c.Step = stepCopy
+		if !slices.Contains(c.members().GetMembers(), c.Home) {
+			c.Step = stepCopied
+		}
+	case stepCopy:
+		return c.copying(c.Home)
+	case stepCopied:
+		if err := c.checkLeases(c.name); err != nil {
+			return err
+		}
+		return c.beginPass(ctx, stepFinish, c.ID)
+	case stepFinish:
+		if slices.Contains(c.members().GetMembers(), c.Home) {
+			return c.copying(c.Home)
+		}
+		if _, err := c.checkReturn(c.name, c.Home); err != nil {
+			return err
+		}
+		c.Step = stepFinished
+	case stepFinished:
+		c.Stored, c.Source, c.Step = false, c.Home, ""
+	case stepFailed:
+		return fault.New(fault.Conflict, "%s", c.Copying)
+	}
+	return nil
+}
+
+// clear deletes the data that has moved to a region, or that a failed change has left.
+func (c *change) clear(ctx context.Context) error {
+	space, err := c.data.Open(c.name)
+	if err != nil {
+		return err
+	}
+	defer space.Close()
+	if space.Hold > c.ID {
+		return errChanged
+	}
+	if err = space.Clear(ctx, c.Principal); err == nil {
+		c.Step = ""
 	}
 	return err
 }

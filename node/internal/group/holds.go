@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/global/transfer"
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
@@ -29,6 +31,9 @@ type question struct {
 	Epoch     uint64 `json:"epoch,omitempty"`
 	// Federated is set if the asking region federates the namespace already.
 	Federated bool `json:"federated,omitempty"`
+	// Stored is set if the group has the data of the namespace, and Source if that comes from the region that is asked.
+	Stored bool `json:"stored,omitempty"`
+	Source bool `json:"source,omitempty"`
 }
 
 // report is the answer to a question.
@@ -41,6 +46,9 @@ type report struct {
 	Refusing []string `json:"refusing,omitempty"`
 	// Hosts is the ID of the group that it hosts, if that is in use.
 	Hosts string `json:"hosts,omitempty"`
+	// Data is what the region has of the namespace, and HasKey whether it can encrypt secrets.
+	Data   transfer.Survey `json:"data,omitzero"`
+	HasKey bool            `json:"has_key,omitempty"`
 	// Needed is set by a group that stores the namespace, or may be about to.
 	Needed bool `json:"needed,omitempty"`
 }
@@ -105,14 +113,14 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 	case movable != nil:
 		err = movable
 	case q.Epoch != 0:
-		err = h.holdFor(ctx, from, record.Hold{Tenant: tenant, Namespace: namespace, Epoch: q.Epoch})
+		err = h.holdData(ctx, from, in, q)
 	default:
-		answer.Refusing = h.refusing(ctx)
+		answer.Refusing, answer.HasKey = h.refusing(ctx), h.cfg.Ring.Protector(ctx) != ""
 		if doc := h.chosen(); doc != nil && h.inUse(doc) {
 			answer.Hosts = doc.GetId()
 		}
 		if ok {
-			err = read(h.cfg.Region, func(r state.Reader) error { return state.Holdable(r, tenant, namespace) })
+			answer.Data, err = h.survey(in)
 		}
 	}
 	if f, ok := fault.As(err); ok && f.Kind == fault.Conflict {
@@ -239,27 +247,49 @@ const retireAfter = 30 * time.Second
 // tidy releases the holds that no group needs, and removes unused groups and the replicas of former servers. It runs on the
 // leader of the region.
 func (h *Host) tidy(ctx context.Context) {
-	passedOver := map[string]time.Time{}
+	passedOver, unneeded := map[string]time.Time{}, map[record.Hold]time.Time{}
 	for lifecycle.Sleep(ctx, reviewEvery) {
-		if err := errors.Join(h.releaseHolds(ctx), h.removeUnused(ctx, passedOver), h.removeFormerServers(ctx)); err != nil {
+		if err := errors.Join(h.releaseHolds(ctx, unneeded), h.removeUnused(ctx, passedOver), h.removeFormerServers(ctx)); err != nil {
 			h.cfg.Log.Debug("cannot tidy up after a group; retrying", "error", err)
 		}
 	}
 }
 
-func (h *Host) releaseHolds(ctx context.Context) error {
+// resendWithin is how long the new home of a namespace may take to send its certificates, which a mirror serves until then.
+const resendWithin = 3 * time.Second
+
+// releaseHolds is given the times since which the holds of mirrors have not been needed.
+func (h *Host) releaseHolds(ctx context.Context, unneeded map[record.Hold]time.Time) error {
 	holds, err := holdsIn(h.cfg.Region)
+	maps.DeleteFunc(unneeded, func(hold record.Hold, _ time.Time) bool { return !slices.Contains(holds, hold) })
 	if err != nil || len(holds) == 0 || h.fence().Fence != record.FenceNone {
 		return err
 	}
 	for _, hold := range holds {
-		needed, revision, failed := h.needed(ctx, hold)
-		if failed == nil && !needed {
-			failed = overtake(ctx, h.cfg.Region, hold, revision, "federation")
-		}
-		err = errors.Join(err, failed)
+		err = errors.Join(err, h.release(ctx, hold, unneeded))
 	}
 	return err
+}
+
+func (h *Host) release(ctx context.Context, hold record.Hold, unneeded map[record.Hold]time.Time) error {
+	needed, revision, err := h.needed(ctx, hold)
+	if err != nil {
+		return err
+	}
+	mirrored, err := h.hasMirror(hold)
+	if ns, _ := h.cfg.Views.View().NamespaceNamed(hold.Tenant, hold.Namespace); err == nil && mirrored && (!needed || h.chosen() == nil) {
+		if unneeded[hold].IsZero() {
+			unneeded[hold] = time.Now()
+		}
+		if h.expectsCertificates(ns) && time.Since(unneeded[hold]) < resendWithin {
+			return nil
+		}
+		err = h.dropMirror(ctx, ns, hold)
+	}
+	if err != nil || needed {
+		return err
+	}
+	return overtake(ctx, h.cfg.Region, hold, revision, "federation")
 }
 
 // needed reports whether a group is the home of a held namespace, or says that it is about to be. Otherwise it also

@@ -10,17 +10,20 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/keyspace"
+	"supercluster/api/server"
 	"supercluster/federation"
 	"supercluster/federation/peering"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/global/transfer"
 	"supercluster/internal/tasks/leading"
 	"supercluster/region"
+	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/live"
 	"supercluster/secrets/ca"
+	"supercluster/secrets/keyring"
 	"supercluster/xds/rollouts"
 )
 
@@ -49,6 +52,11 @@ type Config struct {
 	Views      *live.Runner
 	Federation *federation.Federation
 	Rollouts   *rollouts.Runner
+	// Ring is the key ring of the region, and Data its store with those keys.
+	Ring *keyring.Ring
+	Data transfer.Store
+	// Services creates those of a replica.
+	Services func(Base) (Services, error)
 	// Credentials adds the identity and the TLS settings of a group to the configuration of its federation.
 	Credentials func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error)
 	Log         *slog.Logger
@@ -99,6 +107,7 @@ func (h *Host) Run(ctx context.Context) error {
 	defer tidying.Wait()
 	tidying.Go(func() { leading.While(ctx, h.cfg.Region.Leads, h.tidy) })
 	tidying.Go(func() { leading.While(ctx, h.cfg.Region.Leads, h.copyRollouts) })
+	tidying.Go(func() { leading.While(ctx, h.cfg.Region.Leads, h.tendData) })
 	for ctx.Err() == nil {
 		_, changed := h.cfg.Federation.Homes().List()
 		h.removeFolders()
@@ -219,8 +228,8 @@ func (h *Host) serving() (*replica, error) {
 		WithHint("a majority of the group's voters must be reachable; see `supercluster federation status`").WithRetryAfter(time.Second)
 }
 
-// Keys returns the keys of the group for a namespace that this region's store does not serve.
-func (h *Host) Keys(ns registry.NamespaceKey) (*keyspace.Keys, error) {
+// ServerFor returns the server of the replica for a namespace that this region's store does not serve.
+func (h *Host) ServerFor(ns registry.NamespaceKey) (*server.Server, error) {
 	r, err := h.serving()
 	if err != nil {
 		return nil, err
@@ -232,10 +241,10 @@ func (h *Host) Keys(ns registry.NamespaceKey) (*keyspace.Keys, error) {
 	case api == nil:
 		return nil, errStopping
 	case !serves:
-		return nil, fault.New(fault.Unavailable, "namespace %q is moving to or from the group; nothing was changed", ns.Namespace).
+		return nil, fault.Wrap(fault.Unavailable, record.ErrHeld, "namespace %q is moving to or from the group; nothing was changed", ns.Namespace).
 			WithHint("try again; `supercluster federation status` shows what the change is waiting for").WithRetryAfter(200 * time.Millisecond)
 	}
-	return api.Keys(), nil
+	return api, nil
 }
 
 // Store returns this server's replica of the group's store, or why it has none.

@@ -72,7 +72,7 @@ func (h *Host) remember(group string, r *replica, written namespaceSet) namespac
 	}
 	served := namespaceSet{}
 	for ns, setting := range s.namespaces {
-		if setting.State == stateSurviving {
+		if setting.Stored {
 			served[ns] = true
 		}
 	}

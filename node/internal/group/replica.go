@@ -12,10 +12,13 @@ import (
 
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/secrets"
 	"supercluster/api/server"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/compat/vaultengines"
+	"supercluster/internal/global/transfer"
 	"supercluster/internal/tasks/leading"
 	"supercluster/region"
 	"supercluster/region/noderpc"
@@ -23,6 +26,7 @@ import (
 	"supercluster/registry/access"
 	"supercluster/registry/live"
 	"supercluster/secrets/ca"
+	"supercluster/secrets/keyring"
 	"supercluster/xds/rollouts"
 )
 
@@ -51,6 +55,13 @@ type replica struct {
 	// api is nil until the replica has caught up, and after it has begun to stop.
 	api   atomic.Pointer[server.Server]
 	parts []lifecycle.Part
+
+	roots    rootKeys
+	ring     *keyring.Ring
+	data     transfer.Store
+	services Services
+	// engines is set before api.
+	engines *vaultengines.Engines
 
 	settings atomic.Pointer[settings]
 	// loading serializes the updates of settings.
@@ -103,11 +114,15 @@ func (h *Host) newReplica(doc *pb.Region, t transport, dir string, bootstrap boo
 	if err != nil {
 		return nil, err
 	}
-	ready := make(chan struct{})
+	if err := r.addServices(); err != nil {
+		return nil, err
+	}
+	ready, keyed := make(chan struct{}), make(chan struct{})
 	r.parts = []lifecycle.Part{
 		{Name: "group certificates", Run: issuer.Run},
 		{Name: "group store", Run: r.store.Run, Ready: r.store.Ready(), StopWithin: 20 * time.Second},
 		{Name: "group view", Run: r.views.Run, Ready: r.views.Ready()},
+		{Name: "group key ring", Run: func(ctx context.Context) error { return r.runRing(ctx, keyed) }, Ready: keyed},
 		{Name: "group api", Run: func(ctx context.Context) error { return r.serve(ctx, ready) }, Ready: ready},
 		{Name: "group federation", Run: r.federation.Run},
 		{Name: "group duties", Run: func(ctx context.Context) error {
@@ -115,6 +130,7 @@ func (h *Host) newReplica(doc *pb.Region, t transport, dir string, bootstrap boo
 			return nil
 		}},
 	}
+	r.parts = append(r.parts, r.services.Parts...)
 	return r, nil
 }
 
@@ -155,7 +171,7 @@ func (r *replica) federate(id *ca.Identity, node string) (*ca.Issuer, error) {
 // the tenant.
 func (r *replica) serve(ctx context.Context, ready chan<- struct{}) error {
 	f := r.federation
-	api, err := server.New(server.Config{
+	cfg := server.Config{
 		Region: r.store, Views: r.views, RegionName: r.doc.GetName(), Node: r.host.cfg.Node, Version: r.host.cfg.Version,
 		Federation: f.Admin(), Homes: f.Homes(), Sources: f, Adopter: f.Adopter(), SharedNamespaces: f.SharedNamespaces,
 		ForwardedRole: authn.ForwardedAs(nil, nil), InGroup: true, Log: r.host.cfg.Log,
@@ -163,10 +179,14 @@ func (r *replica) serve(ctx context.Context, ready chan<- struct{}) error {
 		Principal: func(context.Context) (access.Principal, error) {
 			return access.Principal{}, fault.New(fault.Unauthenticated, "a group accepts calls only from its peers")
 		},
-	})
+		Spread: r.spread, Secrets: r.data.Envelope, SecretParts: secrets.Parts{Ring: r.ring, Store: r.data.Secrets},
+	}
+	r.services.Configure(&cfg)
+	api, err := server.New(cfg)
 	if err != nil {
 		return err
 	}
+	r.engines = cfg.SecretParts.Engines
 	r.api.Store(api)
 	close(ready)
 	api.RunWithoutListeners(ctx)

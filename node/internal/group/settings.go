@@ -22,6 +22,19 @@ const (
 	stateDisabling = "disabling"
 )
 
+// The steps in which the data of a namespace moves. The group's leader begins each pass, and the leader of a region makes it.
+const (
+	// stepCopy is the first pass, during which the former store is still in use.
+	stepCopy   = "copy"
+	stepCopied = "copied"
+	// stepFinish is the second pass, during which both stores hold the namespace.
+	stepFinish   = "finish"
+	stepFinished = "finished"
+	stepFailed   = "failed"
+	// stepClear deletes what the group has of a namespace that it does not store.
+	stepClear = "clear"
+)
+
 const (
 	settingPrefix = "survival/"
 	preferredName = "survival-leader"
@@ -30,11 +43,18 @@ const (
 // setting is the group's record of a namespace. It changes only by compare-and-swap.
 type setting struct {
 	State string `json:"state,omitempty"`
-	// ID identifies the last change, and is the epoch of its holds. It increases with each change.
+	// ID identifies the last change, and is the epoch of its holds. It increases with each change. The two epochs before it
+	// belong to the passes of the change.
 	ID uint64 `json:"id"`
 	// Home is the ID of the preferred region, or of the new home while disabling.
 	Home      string `json:"home"`
 	Principal string `json:"principal"`
+	// Stored is set while the group has the data of the namespace. Otherwise, the region with the ID in Source has it.
+	Stored bool   `json:"stored,omitempty"`
+	Source string `json:"source,omitempty"`
+	Step   string `json:"step,omitempty"`
+	// Copying is the progress of a pass, or its last error.
+	Copying string `json:"copying,omitempty"`
 	// Waiting is what the change or the holds are waiting for. Failure is why the change was given up.
 	Waiting string `json:"waiting,omitempty"`
 	Failure string `json:"failure,omitempty"`
@@ -49,6 +69,14 @@ type settings struct {
 	preferred  string
 	// raised is the value of the setting raisedName.
 	raised int64
+}
+
+// of returns the setting of a namespace. s may be nil.
+func (s *settings) of(ns registry.NamespaceKey) setting {
+	if s == nil {
+		return setting{}
+	}
+	return s.namespaces[ns]
 }
 
 func settingKey(name string) record.Key {
@@ -125,9 +153,9 @@ func (s *settings) read(rows state.Reader) error {
 	return errors.Join(err, malformed)
 }
 
-// serves reports whether the keys of a namespace are in the group.
+// serves reports whether the data of a namespace is in the group, and not about to leave it.
 func (r *replica) serves(ns registry.NamespaceKey) bool {
-	return r.current().namespaces[ns].State == stateSurviving
+	return r.current().namespaces[ns].Stored && r.views.View().Hold(ns) == 0
 }
 
 var errChanged = fault.New(fault.Busy, "the setting has just been changed by another command")
@@ -156,7 +184,8 @@ func (r *replica) update(ctx context.Context, ns registry.NamespaceKey, s settin
 
 // next returns the record that begins a change.
 func (s setting) next(state, home, principal string) setting {
-	return setting{State: state, ID: max(s.ID+1, uint64(time.Now().UnixMicro())), Home: home, Principal: principal, revision: s.revision}
+	id := max(s.ID+3, uint64(time.Now().UnixMicro()))
+	return setting{State: state, ID: id, Home: home, Principal: principal, Stored: s.Stored, Source: s.Source, revision: s.revision}
 }
 
 func writer(actor string) record.Writer {

@@ -9,6 +9,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"
+	"supercluster/registry"
 )
 
 // Status describes the group as this server sees it. It is nil if the region hosts none.
@@ -78,6 +79,9 @@ func (h *Host) Problems() (all []*pb.FederationProblem) {
 		add("survival-fenced", "", "the restored group waits for its regions to return newer records; until then, the surviving "+
 			"namespaces accept only keys, leases and locks")
 		all[len(all)-1].Command = "supercluster region unfence --group --dry-run"
+	}
+	if r := h.replica.Load(); r != nil && status.GetAvailable() && registry.HoldsKeys(r.members(), h.self) && r.ring.LocksData() {
+		add("survival-sealed", "", "this server cannot decrypt the secrets of the surviving namespaces: %s", errLostRoot.Text())
 	}
 	for _, ns := range status.GetNamespaces() {
 		if ns.GetWaiting() != "" {

@@ -28,7 +28,6 @@ import (
 	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry/access"
-	"supercluster/secrets/envelope"
 )
 
 // maxBody fits a policy of the largest size, with its escapes.
@@ -38,8 +37,6 @@ const maxBody = 4 * consulacl.MaxRules
 type Config struct {
 	Logins *logins.Service
 	Views  core.Views
-	// Secrets is the key of Logins. Without one, the secrets of tokens cannot be read back.
-	Secrets *envelope.Key
 }
 
 type api struct{ Config }
@@ -86,18 +83,18 @@ func (a *api) reader(path, name string, read func(*endpoint.Request, *logins.Rea
 		}
 		if r.Index > 0 {
 			limited, cancel := context.WithTimeout(ctx, r.Wait)
-			_ = a.Views.Wait(limited, record.Positions{System: r.Index + 1}) // the wait may end without a change
+			a.Logins.Realm(logins.Consul, r.Namespace).AwaitChange(limited, r.Index)
 			if cancel(); ctx.Err() != nil {
 				return res, context.Cause(ctx)
 			}
 		}
-		res.Index = max(a.Views.View().At().System, 1) // the realm is at least as new
 		realm := a.Logins.Realm(logins.Consul, r.Namespace)
 		if !r.Stale || !realm.Exists() {
 			if realm, err = a.Logins.Latest(ctx, logins.Consul, r.Namespace); err != nil {
 				return res, err
 			}
 		}
+		res.Index = max(realm.Index(), 1)
 		res.Value, err = read(r, realm)
 		return res, err
 	}
@@ -176,7 +173,7 @@ func explain(start string, err error) error {
 	return err
 }
 
-// replication reports that nothing is replicated: each region has its own ACLs.
+// replication reports that no datacenter copies the ACLs of another.
 func replication(context.Context, *endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Response{Value: struct {
 		Enabled, Running       bool

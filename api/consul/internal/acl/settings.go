@@ -69,6 +69,9 @@ func (a *api) putSettings(ctx context.Context, r *endpoint.Request) (endpoint.Re
 		if err := r.Decode(&next); err != nil {
 			return err
 		}
+		if next.EnforceLocalTokens && a.Logins.Origin(d.Realm) != "" {
+			return invalid("EnforceLocalTokens is not supported in a namespace that survives its region: its tokens are valid in all members")
+		}
 		d.Needs(record.LevelSurvival)
 		return d.Put(settingsObject, next)
 	})

@@ -27,9 +27,8 @@ const (
 // hiddenSecret stands for a secret that is not stored, or that the caller may not see.
 const hiddenSecret = "<hidden>"
 
-// HasAnonymousToken reports whether requests without a credential have been given permissions.
-func HasAnonymousToken(v *registry.View) bool {
-	t := v.Policy().Lookup(AnonymousSecret)
+// IsAnonymous reports whether a token, which may be nil, gives permissions to requests without a credential.
+func IsAnonymous(t *rbac.Token) bool {
 	return t != nil && t.GetGrant().GetApi() == logins.Consul && t.Alias() == anonymousAccessor
 }
 
@@ -109,7 +108,7 @@ func (a *api) secretOf(r *endpoint.Request, realm *logins.Realm, t *rbac.Token) 
 	if t.GetGrant().GetSealed() == nil || !r.Caller.Current().Allows(permission(r, access.VerbPut)) || a.reviewGrant(r, realm, "the token", t.GetGrant()) != nil {
 		return hiddenSecret
 	}
-	secret, _ := a.Logins.SecretOf(t) // it is empty on a server without the key
+	secret, _ := realm.SecretOf(t) // it is empty on a server without the key
 	return cmp.Or(secret, hiddenSecret)
 }
 

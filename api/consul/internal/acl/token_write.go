@@ -144,7 +144,7 @@ func (a *api) issue(d *logins.Draft, t *token) error {
 	}
 	if t.AuthMethod != "" {
 		spec.Owner = methods.object(t.AuthMethod)
-	} else if key, err := a.Secrets.Resolve(""); key != nil && err == nil {
+	} else if d.CanKeepSecrets() {
 		spec.KeepSecret = t.SecretID != AnonymousSecret
 	}
 	_, err := d.AddToken(t.SecretID, spec)

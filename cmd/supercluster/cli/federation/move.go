@@ -114,6 +114,9 @@ func (o *operation) table(t *cli.Table, p *pb.MoveProgress, done bool) {
 		t.Header = []string{"TENANT", "NAMESPACE", "PREFIX", "FROM", "TO", "RECORDS"}
 		t.Add(m.GetTenant(), m.GetNamespace(), cmp.Or(m.GetPrefix(), "(all)"), m.GetFrom(), m.GetTo(), fmt.Sprint(m.GetRecords()))
 	}
+	for _, n := range p.GetData() {
+		t.Note("data of %s/%s: %s (%d)", n.GetTenant(), n.GetNamespace(), n.GetKind(), n.GetCount())
+	}
 	for _, w := range p.GetWarnings() {
 		t.Note("warning: %s", w)
 	}

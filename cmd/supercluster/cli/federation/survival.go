@@ -72,6 +72,7 @@ func setSurvival(o *operation, req *pb.SetSurvivalRequest) error {
 		if from := cmp.Or(plan.GetPlacements()...).GetFrom(); from != "" && len(result.GetPlacements()) > 0 {
 			result.Placements[0].From = from // the server no longer knows it
 		}
+		result.Data, result.Warnings = plan.GetData(), append(plan.GetWarnings(), result.GetWarnings()...)
 		return nil
 	}
 	o.notes = func(t *cli.Table, _ *pb.MoveProgress, done bool) {

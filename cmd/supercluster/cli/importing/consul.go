@@ -198,9 +198,6 @@ func (c *consulFlags) run(ctx context.Context, a *cli.App, client *cli.Client, s
 	if c.options.Region, err = survivedRegion(ctx, a, client); err != nil {
 		return err
 	}
-	if c.options.Region != "" && slices.Contains(c.options.Parts, consul.PartACL) {
-		return errSurvives("Consul ACLs")
-	}
 	line := a.NewProgress()
 	c.options.Progress = func(kind string, done int) {
 		if done%100 == 0 {

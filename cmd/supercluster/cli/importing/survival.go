@@ -6,7 +6,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/base/fault"
 )
 
 // survivedRegion returns the name of the server's region if the namespace survives its loss, and otherwise "".
@@ -25,9 +24,4 @@ func survivedRegion(ctx context.Context, a *cli.App, c *cli.Client) (string, err
 			return "", err
 		}
 	}
-}
-
-func errSurvives(what string) error {
-	return fault.New(fault.Unsupported, "the namespace survives the loss of its region, and %s are not supported there yet", what).
-		WithHint("select another namespace with --namespace")
 }

@@ -141,9 +141,6 @@ func importVault(ctx context.Context, a *cli.App, settings vault.Settings, optio
 		if err := c.CheckScope(check, cmp.Or(c.Tenant, "default")); err != nil {
 			return err
 		}
-		if region, _ := survivedRegion(ctx, a, c); region != "" { // if this is unknown, the server rejects the writes
-			return errSurvives("secrets and Vault's data")
-		}
 		if options.Logins != nil {
 			options.Logins.Namespace = vaultNamespace(c)
 		}

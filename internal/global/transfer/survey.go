@@ -1,0 +1,121 @@
+package transfer
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry/rbac"
+)
+
+// maxHolders limits the leases that an error names.
+const maxHolders = 10
+
+// Count is the number of records of one sort.
+type Count struct {
+	// What is a plural, such as "keys".
+	What  string `json:"what"`
+	Count uint64 `json:"count"`
+}
+
+// Survey describes the data of a namespace.
+type Survey struct {
+	// Counts omits the copies that their homes can send again.
+	Counts []Count `json:"counts,omitempty"`
+	// Encrypted is set if moving it requires keys.
+	Encrypted bool `json:"encrypted,omitempty"`
+	// SentTo has the IDs of the regions that get copies, each with one such record.
+	SentTo map[string]string `json:"sent_to,omitempty"`
+	// LocalTokens is set if some of Consul's tokens must be valid in this region only.
+	LocalTokens bool `json:"local_tokens,omitempty"`
+}
+
+// String lists the counts.
+func (s Survey) String() string {
+	parts := make([]string, len(s.Counts))
+	for i, n := range s.Counts {
+		parts[i] = fmt.Sprintf("%s (%d)", n.What, n.Count)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// Survey reads the namespace. It needs no keys.
+func (s *Space) Survey() (Survey, error) {
+	out := Survey{SentTo: map[string]string{}}
+	err := state.EachRouted(s.rows, s.tenant, s.namespace, func(rec *record.Record) bool {
+		what := state.RoutedName(rec)
+		if s.inspect(&out, rec) || what == "" {
+			return true
+		}
+		at := slices.IndexFunc(out.Counts, func(n Count) bool { return n.What == what })
+		if at < 0 {
+			at, out.Counts = len(out.Counts), append(out.Counts, Count{What: what})
+		}
+		out.Counts[at].Count++
+		return true
+	})
+	return out, err
+}
+
+// inspect adds what matters about a record to a survey, and reports whether it is a copy that follows its home.
+func (s *Space) inspect(out *Survey, rec *record.Record) (follows bool) {
+	id := idOf(rec.Key)
+	switch {
+	case id.Kind == record.KindSecret:
+		m := &pb.Secret{}
+		_ = proto.Unmarshal(rec.Value, m) // a damaged one moves as it is
+		for _, r := range m.GetStatus().GetReplicas() {
+			out.SentTo[r.GetRegionId()] = describe(id)
+		}
+		_, known := s.view.RegionNamed(m.GetStatus().GetHomeId())
+		follows = known && m.GetStatus().GetReplicationProblem() == ""
+	case id.Kind == record.KindCertificate:
+		m := &pb.TLSCertificate{}
+		_ = proto.Unmarshal(rec.Value, m)
+		for _, region := range m.GetRegions() {
+			out.SentTo[region] = describe(id)
+		}
+		_, follows = s.view.RegionNamed(m.GetOrigin())
+		out.Encrypted = true
+	case id.Kind == record.KindToken:
+		m := &pb.StoredToken{}
+		out.Encrypted = out.Encrypted || proto.Unmarshal(rec.Value, m) == nil && m.GetGrant().GetSealed() != nil
+	case id.Kind == record.KindSecretValue || isSealedSetting(id):
+		out.Encrypted = true
+	case id == ID{record.KindSetting, loginSettings + "consul/settings"}:
+		var settings struct{ EnforceLocalTokens bool }
+		out.LocalTokens = json.Unmarshal(rec.Value, &settings) != nil || settings.EnforceLocalTokens
+	}
+	return follows
+}
+
+// CheckLeases fails while the namespace has leases, and names their holders.
+func (s *Space) CheckLeases() error {
+	leases, err := state.Leases(s.rows, record.LeaseKey{Tenant: s.tenant, Namespace: s.namespace}, maxHolders+1)
+	if err != nil || len(leases) == 0 {
+		return err
+	}
+	var named []string
+	for _, l := range leases[:min(len(leases), maxHolders)] {
+		text := "lease " + record.LeaseHex(l.ID)
+		if l.Session != "" {
+			text = "session " + l.Session
+		}
+		if l.Owner != "" {
+			text += fmt.Sprintf(" of %q", rbac.RedactAll(l.Owner))
+		}
+		named = append(named, text)
+	}
+	if len(leases) > maxHolders {
+		named = append(named, "and more")
+	}
+	return fault.New(fault.Conflict, "leases cannot move to another store, and namespace %q has %s; stop their holders, or revoke them",
+		s.in.Namespace, strings.Join(named, ", "))
+}
