@@ -3,6 +3,7 @@
 package builtin
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -120,5 +121,35 @@ func TestACME_TwoRegions(t *testing.T) {
 	r.run("certificate status "+dc2, 0, "apply the original document")
 	r.apply(dc2, r.certificate(""))
 	r.serves(second, 3)
+	stop()
+}
+
+// The only proxy is in the member that does not lead.
+func TestACME_SurvivesItsRegion(t *testing.T) {
+	r := newACMERig(t)
+	offset, err := procs.FreeDevOffset(3)
+	r.must(err)
+	r.prints(r.start(fmt.Sprint("dev --regions 3 --port-offset ", offset)), 0, "ready in")
+	dc1, dc2 := fmt.Sprint("--server 127.0.0.1:", 8502+offset), fmt.Sprint("--server 127.0.0.1:", 8512+offset)
+	r.apply(dc2, r.site(true))
+	r.gateway("--engine builtin " + dc2)
+	r.run("tenant link default --region dc1 --as default --accept-access "+dc2, 0)
+	r.apply(dc1, r.certificate("regions: [dc2]"))
+	first := r.serves("", 1)
+	reissue := func(server, word string) {
+		r.apply(server+" --timeout 30s", strings.Replace(r.certificate("regions: [dc2]"), "acme: {", "acme: {reissue: "+word+", ", 1))
+	}
+
+	stop := r.handshakes()
+	r.run("namespace federate default --home dc1 --survive region --regions dc1,dc2 --witness dc3 "+dc1, 0)
+	reissue(dc2, "again")
+	second := r.serves(first, 2)
+	r.run(fmt.Sprint("dev kill-region dc1 --admin 127.0.0.1:", 8505+offset), 0)
+	reissue(dc2, "alone")
+	third := r.serves(second, 3)
+	r.run(fmt.Sprint("dev start-region dc1 --admin 127.0.0.1:", 8505+offset), 0)
+	r.run("namespace federate default --home dc1 --survive node --timeout 30s "+dc2, 0)
+	reissue(dc1, "returned")
+	r.serves(third, 4)
 	stop()
 }

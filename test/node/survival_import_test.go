@@ -33,8 +33,8 @@ func TestSurvival_ImportsFromConsulInEachRegion(t *testing.T) {
 	imports(all[1], consul.Deleted, 1, 1)
 	imports(all[0], consul.Deleted, 0, 1)
 
-	all[0].rejects(command+" --only acl --dry-run", "Consul ACLs are not supported there")
-	t.Setenv("VAULT_TOKEN", "unused")
-	t.Setenv("VAULT_ADDR", old.url)
-	all[0].rejects("import vault --dry-run", "Vault's data are not supported there")
+	old.put(t, "acl/policy", `{"Name":"web","Rules":"key_prefix \"\" {policy=\"read\"}"}`)
+	all[0].do("%s --only acl", command)
+	all[1].wantConsul(http.MethodGet, "acl/policy/name/web", "", "key_prefix")
+	all[1].do("%s --only acl", command)
 }

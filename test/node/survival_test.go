@@ -155,16 +155,15 @@ func TestSurvival_ChecksAndTurningItOff(t *testing.T) {
 	all[3].rejects("kv put k 1", "not a member of the group")
 	all[0].rejects("namespace federate default --survive region --regions dc1,dc2,dc4", "share that group")
 	all[1].do("kv put k 1")
-	all[0].rejects("namespace federate default --survive node --home dc2", "key")
-	all[1].do("kv delete k")
 	all[0].do("namespace federate default --survive node --home dc2")
 	all[1].shows("config get c", "outside")
+	all[1].shows("kv get k", "1")
 	all[1].succeeds("kv put k regional")
 	all[0].rejects("kv get k", "not")
 	all[0].shows("config put c 2", "of region dc2")
 
-	all[1].do("kv delete k")
 	all[1].do(enableSurvival)
+	all[0].shows("kv get k", "regional")
 	all[0].do("kv put k again")
 	all[2].shows("kv get k", "again")
 }
