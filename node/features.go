@@ -35,11 +35,11 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	if federating.err != nil {
 		return nil, nil, federating.err
 	}
-	sender, sharedAccess := newSharedAccess(e, peers)
 	replicas, secretReplication := newSecretReplication(e, keys, peers)
 	controller, drains := newDrains(e, proxies, peers, later, auditLog)
 	runner, stagedRollouts := newRollouts(e, proxies, later)
 	host, hosting := newGroupHost(e, peers, runner, keys, groupServices(e, checker, auditLog, api))
+	sender, sharedAccess := newSharedAccess(e, peers, host)
 	*later = late{ring: keys.ring, xds: proxies, drains: controller, federation: peers, sharing: sender, replicas: replicas, group: host}
 
 	features := []feature{

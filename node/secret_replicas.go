@@ -4,20 +4,26 @@ import (
 	"supercluster/api/server"
 	"supercluster/federation"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/node/internal/group"
 	"supercluster/node/internal/sharedaccess"
 	"supercluster/secrets/replica"
 )
 
 // newSharedAccess sends tokens, roles and bindings to other regions. The sender is nil without federation.
-func newSharedAccess(e env, peers *federation.Federation) (*sharedaccess.Sender, feature) {
+func newSharedAccess(e env, peers *federation.Federation, host *group.Host) (*sharedaccess.Sender, feature) {
 	if peers == nil {
 		return nil, feature{}
 	}
 	sender, err := sharedaccess.New(sharedaccess.Config{
-		Region: e.region, Views: e.live, Log: e.log("shared access"), Meter: e.meter("rbac"),
-		Self: e.identity.RegionID, Level: e.featureLevel, Operator: peers.TenantOperator,
+		Region: e.region, Views: e.live, Group: host, Log: e.log("shared access"), Meter: e.meter("rbac"),
+		Self: e.identity.RegionID, Level: e.featureLevel, Silence: peers.Silence, Operator: peers.TenantOperator,
 	})
-	return sender, feature{parts: []lifecycle.Part{{Name: "shared access", Run: sender.Run}}, err: err}
+	host.HandleAccess(sender.HandleGroup)
+	return sender, feature{
+		parts: []lifecycle.Part{{Name: "shared access", Run: sender.Run}, {Name: "shared access of the group", Run: sender.FollowGroup}},
+		api:   func(c *server.Config) { c.SharedAccess = sender },
+		err:   err,
+	}
 }
 
 // newSecretReplication exchanges secrets and certificates with other regions. The runner is nil without federation.

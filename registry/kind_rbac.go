@@ -104,7 +104,9 @@ func sharedWith(v *View, item rbac.Item, names []string) ([]string, error) {
 			ids = append(ids, id)
 		}
 	}
-	if len(ids) == 0 {
+	if len(ids) == 0 && v.policy.IsCopy(item) {
+		return nil, fault.Field(field, "is required for a %s of another region", item.Type).WithHint("delete it, or make it local in its origin")
+	} else if len(ids) == 0 {
 		return nil, fault.Field(field, "is required for an adopted %s that does not apply in this region", item.Type)
 	}
 	position := func(id string) int { return slices.Index(names, v.policy.RegionNames([]string{id})[0]) }
@@ -221,6 +223,7 @@ func (k rbacKind[M]) shown(v *View, in NamespaceKey, r *record.Record) proto.Mes
 	if !r.Deleted && proto.Unmarshal(r.Value, m) != nil {
 		return nil
 	}
+	m.ProtoReflect().Clear(m.ProtoReflect().Descriptor().Fields().ByName("meta")) // package rbac stores its own
 	setString(m, "tenant", in.Tenant)
 	_, name, _ := rbac.SplitName(r.Key.Name)
 	setString(m, "name", name)

@@ -79,6 +79,8 @@ type Config struct {
 	Reach func() *plan.Reach
 	// Heartbeats is nil if the node does not accept heartbeats.
 	Heartbeats Heartbeats
+	// SharedAccess is nil if the region has no identity.
+	SharedAccess SharedAccess
 
 	// Secrets encrypts private keys; nil: the server has no key for that, and takes none.
 	Secrets *envelope.Key

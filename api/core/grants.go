@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"slices"
 	"time"
 
@@ -101,12 +102,13 @@ func (g *Grants) Revoke(ctx context.Context, c *Caller, o *pb.WriteOptions, find
 	resp := &pb.RevokeTokenResponse{}
 	var named *pb.StoredToken
 	var warning *string
+	var inGroup []*pb.Token
 	res, err := g.Change(ctx, c, o, func(v *registry.View, txn *record.Txn) error {
 		tokens, err := find(v)
 		if err == nil && len(tokens) == 0 {
 			err = fault.New(fault.NotFound, "there is no such token").WithHint("`supercluster token list` shows the tokens")
 		}
-		resp.Tokens = nil
+		resp.Tokens, inGroup = nil, nil
 		for _, t := range tokens {
 			rbac.RemoveToken(txn, t)
 			shown := v.Policy().Describe(t)
@@ -116,12 +118,20 @@ func (g *Grants) Revoke(ctx context.Context, c *Caller, o *pb.WriteOptions, find
 			if shown.GetHome() == "" && !t.IsLogin() && !t.Expired(time.Now()) {
 				named, warning = t.StoredToken, unfollowedWarning(v, t)
 			}
+			if v.Policy().InGroup(t) {
+				inGroup = append(inGroup, shown)
+			}
 			resp.Tokens = append(resp.Tokens, shown)
 		}
 		return err
 	})
-	if err != nil {
+	if errors.As(err, &unconfirmedError{}) {
+		named, inGroup, warning = nil, nil, new(onlyLocalWarning)
+	} else if err != nil {
 		return nil, err
+	}
+	for _, shown := range inGroup {
+		shown.Origin, shown.Home = "", ""
 	}
 	if named != nil {
 		g.awaitPublished(ctx, named)

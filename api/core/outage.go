@@ -47,7 +47,7 @@ func addWarning(response any, text string) {
 	case *pb.DeletePlacementResponse:
 		r.Warnings = append(r.Warnings, text)
 	case interface{ GetHeader() *pb.WriteHeader }:
-		if h := r.GetHeader(); h != nil && !h.GetForwarded() {
+		if h := r.GetHeader(); h != nil && !h.GetForwarded() && h.GetWarning() != onlyLocalWarning {
 			h.Warning = &text
 		}
 	}

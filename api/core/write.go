@@ -81,6 +81,13 @@ func (w *Writes) traceOf(ctx context.Context) record.Trace {
 
 // Propose has the region apply an operation and judges the result.
 func (w *Writes) Propose(ctx context.Context, op record.Op) (record.Result, error) {
+	if op.Txn != nil && op.Txn.Shard == record.ShardSystem && w.cfg.SharedAccess != nil {
+		return w.proposeShared(ctx, op)
+	}
+	return w.propose(ctx, op)
+}
+
+func (w *Writes) propose(ctx context.Context, op record.Op) (record.Result, error) {
 	res, err := w.cfg.Region.Propose(ctx, op)
 	if err != nil && res.Status == record.StatusOK {
 		return res, err

@@ -16,7 +16,7 @@ import (
 func (s *Server) principal(ctx context.Context) (access.Principal, error) {
 	gate := outdated.GateOf(s.cfg.Region)
 	phase, _ := gate.Phase()
-	p, err := s.cfg.Principal(ctx)
+	p, err := s.afterGroup(ctx)
 	if err != nil || phase != outdated.Checking || p.Credential.Accessor == "" || p.Identity.GetShared() == nil && !gate.Unverified() {
 		return p, err
 	}
@@ -24,7 +24,22 @@ func (s *Server) principal(ctx context.Context) (access.Principal, error) {
 		return access.Principal{}, fault.New(fault.Unavailable, "this region is asking its peers whether the token is still valid").
 			WithHint("try again in a few seconds")
 	}
-	return s.cfg.Principal(ctx)
+	return s.afterGroup(ctx)
+}
+
+// afterGroup authenticates a request. A shared token waits while this server catches up with the group, which may have revoked it.
+func (s *Server) afterGroup(ctx context.Context) (access.Principal, error) {
+	p, err := s.cfg.Principal(ctx)
+	if err != nil || s.cfg.SharedAccess == nil || p.Identity.GetShared() == nil {
+		return p, err
+	}
+	switch waited, err := s.cfg.SharedAccess.AwaitGroup(ctx, p.Identity.GetTenant()); {
+	case err != nil:
+		return access.Principal{}, err
+	case waited:
+		return s.cfg.Principal(ctx)
+	}
+	return p, nil
 }
 
 // recoveryMethods are those with which an administrator inspects a restored region, reconnects it, reviews its

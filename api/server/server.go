@@ -93,6 +93,8 @@ type Config struct {
 	Group Group
 	// Spread is set for the server of a group; see core.Core.Spread.
 	Spread func(context.Context, record.Positions)
+	// SharedAccess is nil if the region has no identity.
+	SharedAccess core.SharedAccess
 
 	// Principal identifies the caller; see authn.Identify and authn.Dev. An error rejects the call.
 	Principal func(ctx context.Context) (access.Principal, error)
@@ -281,7 +283,7 @@ func (s *Server) createAPIs() (err error) {
 	if s.core, err = core.New(core.Config{
 		Group: cores, Spread: cfg.Spread,
 		Region: cfg.Region, Views: cfg.Views, Homes: cfg.Homes, Sources: cfg.Sources, Reach: cfg.Reach,
-		Heartbeats: cfg.Heartbeats, Secrets: cfg.Secrets, RegionName: cfg.RegionName, Node: cfg.Node,
+		SharedAccess: cfg.SharedAccess, Heartbeats: cfg.Heartbeats, Secrets: cfg.Secrets, RegionName: cfg.RegionName, Node: cfg.Node,
 		Traced: cfg.Tracer != nil, Stopping: s.stopping, Limits: cfg.Limits.Limits, Log: cfg.Log, Meter: cfg.Meter,
 	}); err != nil {
 		return err

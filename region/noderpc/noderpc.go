@@ -55,4 +55,5 @@ const (
 	GroupAdmin     uint8 = 66 // group: get the federation status of a group from its leader, or have it lift the fence
 	GroupKeys      uint8 = 70 // group: get the keys that encrypt the key ring of a group; refused to its witness
 	GroupAwait     uint8 = 71 // group: wait until the view of a replica has a revision
+	GroupAccess    uint8 = 77 // shared access: apply the group's version of a token, a role or a binding
 )

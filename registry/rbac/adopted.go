@@ -125,30 +125,28 @@ func DecodeReplica(item Item, value []byte) (Replica, bool) {
 // Adopt adds the write of the record under a label to a transaction.
 func (r Replica) Adopt(txn *record.Txn, label string) (err error) {
 	item := Item{r.Item.Tenant, r.Item.Type, Qualify(r.Item.Name, label)}
-	switch item.Type {
-	case ItemToken:
+	if item.Type == ItemToken {
 		setting := &pb.StoredSharingSetting{Expires: r.Token.GetExpires()}
 		setting.Token, err = proto.Marshal(r.Token.StoredToken)
 		putSetting(txn, item, setting)
-	case ItemRole:
-		m := proto.CloneOf(r.decoded.role)
-		m.Name = item.Name
-		err = addPut(txn, item.Key(), m)
-	default:
-		m := proto.CloneOf(r.decoded.binding)
-		m.Name = item.Name
-		QualifyReferences(m)
-		err = addPut(txn, item.Key(), m)
+	} else {
+		var meta *pb.Meta
+		if editor := r.decoded.meta().GetRegion(); editor != "" {
+			meta = &pb.Meta{Region: editor}
+		}
+		op := record.TxnOp{Type: record.TxnPut, Key: item.Key()}
+		op.Value, err = r.decoded.encodeAs(item.Name, meta)
+		txn.Then = append(txn.Then, op)
 	}
 	txn.Needs = record.LevelSurvival
 	return err
 }
 
-// CheckHome rejects a change of an adopted role or binding in any region but its home.
+// CheckHome rejects a change of an adopted role or binding in any region but its home, unless it is a copy.
 func (p *Policy) CheckHome(key record.Key) error {
 	item, _ := ItemOf(key)
 	switch a := p.adoptionOf(item); {
-	case item.Label() == "":
+	case item.Label() == "" || p.IsCopy(item):
 		return nil
 	case a == nil:
 		return fault.Field("name", "%q belongs to region %q, which this region has not taken over", item.Name, item.Label()).
@@ -163,6 +161,9 @@ func (p *Policy) CheckHome(key record.Key) error {
 // KeptRegions splits the regions in a write of a role or a binding into the IDs that an adopted one keeps,
 // and the names that must be peers. It keeps its home, and can list former peers. The origin is implied.
 func (p *Policy) KeptRegions(item Item, names []string) (ids, peers []string) {
+	if p.IsCopy(item) {
+		return p.copyRegions(p.adopted(item), names)
+	}
 	a := p.adoptionOf(item)
 	if a == nil {
 		return nil, names

@@ -165,6 +165,9 @@ func (p *Policy) adoptionOf(item Item) *Adoption {
 // still applies in its origin.
 func (p *Policy) applies(s *sharedRecord) bool {
 	self := p.regionAt(record.ScopeRegion).ID
+	if s.isCopy() || p.replaced(s) {
+		return false
+	}
 	if s.item.Label() == "" {
 		return slices.Contains(s.regions, self)
 	}

@@ -12,6 +12,7 @@
 //	I3 no caller can grant a permission that it does not have
 //	I4 a record of another region applies only to the tokens of that region, in the linked tenant, and
 //	   within the ceiling of the link
+//	I5 a role or a binding that another member of a group has changed grants nothing beyond the ceiling of the link to that member
 //
 // All functions are pure: the time and random bytes are arguments. A published Policy is immutable
 // and safe for concurrent use.

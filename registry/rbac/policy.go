@@ -79,6 +79,7 @@ type role struct {
 	regional []*pb.RoleRule
 	// sharedWith has the IDs in Role.Regions.
 	sharedWith []string
+	editor     string
 }
 
 type binding struct {
@@ -208,6 +209,7 @@ func (p *Policy) Put(r *record.Record) bool {
 	if r.Key.Kind == record.KindSetting {
 		tree.Of(p.settings).Set(r.Key.Name, Setting{r.Key.Name, slices.Clone(r.Value), r.ModifyRevision, r.CreateRevision})
 		p.putLink(r)
+		p.putVersion(r)
 		return !isAdopted(r.Key) || p.PutShared(r)
 	}
 	if isAdopted(r.Key) {
@@ -217,7 +219,8 @@ func (p *Policy) Put(r *record.Record) bool {
 	if r.Key.Kind == record.KindRole {
 		m := &pb.Role{}
 		if ok = ok && proto.Unmarshal(r.Value, m) == nil; ok {
-			compiled := &role{r.Key, r.ModifyRevision, access.CompileRulesIn(m.GetRules(), p.regionNames), combinations(m), nil, m.GetRegions()}
+			rules := access.CompileRulesIn(m.GetRules(), p.regionNames)
+			compiled := &role{r.Key, r.ModifyRevision, rules, combinations(m), nil, m.GetRegions(), editorOf(m)}
 			if slices.ContainsFunc(m.GetRules(), func(rule *pb.RoleRule) bool { return len(rule.GetRegions()) > 0 }) {
 				compiled.regional = m.GetRules()
 			}
@@ -250,6 +253,7 @@ func (p *Policy) Remove(k record.Key) {
 	case k.Kind == record.KindSetting:
 		tree.Of(p.settings).Delete(k.Name)
 		p.settingsVersion = new(byte)
+		p.removeVersion(k.Name)
 		if strings.HasPrefix(k.Name, SharingPrefix) { // a revocation changes the rights of forwarded calls too
 			tree.Of(p.ownRules().links).Delete(k.Name)
 			tree.Of(p.rules.adoptions).Delete(k.Name)

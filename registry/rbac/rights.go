@@ -81,15 +81,18 @@ func (p *Policy) sourcesOf(b *binding) []access.Source {
 		return nil
 	}
 	var sources []access.Source
+	add := func(role string, rules *access.RuleSet) {
+		if rules = p.editedBy(editorOf(b), b.tenant, rules); rules != nil {
+			sources = append(sources, access.Source{Tenant: tenant, Namespaces: b.GetNamespaces(), Binding: b.GetName(), Role: role, Rules: rules})
+		}
+	}
 	for _, name := range b.GetRoles() {
 		if r := p.role(b.tenant, name); r != nil {
-			sources = append(sources, access.Source{Tenant: tenant, Namespaces: b.GetNamespaces(), Binding: b.GetName(), Role: name, Rules: r.rules})
+			add(name, p.editedBy(r.editor, b.tenant, r.rules))
 		}
 	}
 	for i, service := range b.GetServices() {
-		sources = append(sources, access.Source{
-			Tenant: tenant, Namespaces: b.GetNamespaces(), Binding: b.GetName(), Role: access.ServicePrefix + service, Rules: b.services[i],
-		})
+		add(access.ServicePrefix+service, b.services[i])
 	}
 	return sources
 }

@@ -59,6 +59,10 @@ type sharedRecord struct {
 	regions []string
 	// keys lists its entries in Policy.shared.
 	keys []string
+	// revision is that of the record. version is the number of a Version, and versionName the setting that replaces a replica.
+	revision    uint64
+	version     int64
+	versionName string
 
 	token    *Token
 	role     *pb.Role
@@ -83,13 +87,18 @@ func sharedKey(k record.Key) string {
 
 // PutShared adds or replaces an access replica of another region. It returns false for an invalid
 // record, and treats it as absent. The tenant always comes from the key, which the tenant link determines.
-func (p *Policy) PutShared(r *record.Record) bool {
+func (p *Policy) PutShared(r *record.Record) bool { return p.putShared(r, 0) }
+
+func (p *Policy) putShared(r *record.Record, version int64) bool {
 	p.RemoveShared(r.Key)
 	item, ok := ItemOf(r.Key)
 	if !ok || item.Type == ItemLink || item.Type == ItemRevocation {
 		return true
 	}
-	s := &sharedRecord{item: item, alias: r.Key.Scope, keys: []string{sharedKey(r.Key)}}
+	s := &sharedRecord{item: item, alias: r.Key.Scope, keys: []string{sharedKey(r.Key)}, revision: r.ModifyRevision, version: version}
+	if version == 0 && s.alias != record.ScopeRegion {
+		s.versionName = Homed{item, s.alias}.VersionKey().Name
+	}
 	if !s.decode(r.Value) {
 		return false
 	}
@@ -205,9 +214,10 @@ func (p *Policy) Revoked(t *Token) bool {
 
 // isToken reports whether a record is a token of the peer that sent it or of its adoption, and is not revoked here.
 func (p *Policy) isToken(s *sharedRecord) bool {
-	if s.token == nil || p.Revoked(s.token) {
-		return false
-	}
+	return s.token != nil && !p.Revoked(s.token) && p.isOfHome(s)
+}
+
+func (p *Policy) isOfHome(s *sharedRecord) bool {
 	origin := s.token.GetShared().GetOrigin()
 	if a := p.adoptionOf(s.item); a != nil {
 		return a.Origin() == origin
@@ -251,11 +261,11 @@ func (p *Policy) NameOf(t *Token) string {
 	return cmp.Or(t.GetName(), t.GetLogin().GetName())
 }
 
-// UsableTokens lists the named tokens of a tenant and those that it accepts from other regions, by SortKey.
+// UsableTokens lists the named tokens of a tenant, and those that it accepts from other regions or has from the group, by SortKey.
 func (p *Policy) UsableTokens(tenant uint32) iter.Seq[*Token] {
 	var all []*Token
-	for s := range p.offered(byItem + scoped(tenant, "")) {
-		if p.accepts(s) {
+	for s := range under(p.shared, byItem+scoped(tenant, "")) {
+		if p.applies(s) && p.accepts(s) || p.fromGroup(s) && p.isToken(s) {
 			all = append(all, s.token)
 		}
 	}
@@ -301,7 +311,7 @@ func (p *Policy) revocable(s *sharedRecord) bool {
 	if s.alias == record.ScopeRegion {
 		return p.CheckHome(s.item.Key()) == nil
 	}
-	return p.applies(s) && p.isToken(s)
+	return p.applies(s) && p.isToken(s) || p.fromGroup(s) && p.isOfHome(s)
 }
 
 // sharedSources lists the roles that an identity has through a shared token, other than those that
@@ -354,7 +364,7 @@ func (p *Policy) importedSources(t *Token) (sources []access.Source) {
 		}
 		for s := range p.offered(byItem + scope + ItemRole + "/" + name + "/") {
 			if size += combinations(s.role); size <= maxTenantCombinations {
-				compiled[name] = access.CompileRulesIn(s.role.GetRules(), p.regionNames)
+				compiled[name] = p.editedBy(editorOf(s.role), s.item.Tenant, access.CompileRulesIn(s.role.GetRules(), p.regionNames))
 			}
 		}
 		return compiled[name]
@@ -364,14 +374,16 @@ func (p *Policy) importedSources(t *Token) (sources []access.Source) {
 			break
 		}
 		source := access.Source{Tenant: tenant, Namespaces: s.binding.GetNamespaces(), Binding: Qualify(s.item.Name, origin)}
-		for _, name := range s.binding.GetRoles() {
-			if source.Role, source.Rules = Qualify(name, origin), rulesOf(name); source.Rules != nil {
+		add := func(role string, rules *access.RuleSet) {
+			if source.Role, source.Rules = role, p.editedBy(editorOf(s.binding), s.item.Tenant, rules); source.Rules != nil {
 				sources = append(sources, source)
 			}
 		}
+		for _, name := range s.binding.GetRoles() {
+			add(Qualify(name, origin), rulesOf(name))
+		}
 		for _, service := range s.binding.GetServices() {
-			source.Role, source.Rules = access.ServicePrefix+service, access.ServiceRules(service)
-			sources = append(sources, source)
+			add(access.ServicePrefix+service, access.ServiceRules(service))
 		}
 	}
 	return sources

@@ -69,11 +69,11 @@ func SharedItem(k record.Key, value []byte) (item Item, regions []string) {
 		r, _ := DecodeReplica(item, value)
 		return item, r.Regions
 	case k.Kind == record.KindRole:
-		if m := new(pb.Role); proto.Unmarshal(value, m) == nil {
+		if m := new(pb.Role); proto.Unmarshal(value, m) == nil && !marksCopy(m.GetMeta()) {
 			regions = m.GetRegions()
 		}
 	case k.Kind == record.KindBinding:
-		if m := new(pb.Binding); proto.Unmarshal(value, m) == nil {
+		if m := new(pb.Binding); proto.Unmarshal(value, m) == nil && !marksCopy(m.GetMeta()) {
 			regions = m.GetRegions()
 		}
 	}

@@ -73,6 +73,7 @@ type Host struct {
 	// founding serializes the creation of groups.
 	founding sync.Mutex
 	space    shortage
+	access   func(ctx context.Context, from string, payload []byte) ([]byte, error)
 
 	mu sync.Mutex
 	// founded is a group that this server has created, and that is not a peer yet.

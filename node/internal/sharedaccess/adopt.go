@@ -65,9 +65,13 @@ func (s *Sender) Adopt(ctx context.Context, from [16]byte, principal string, dry
 // obstacle returns why this region cannot adopt a bundle, or "".
 func (s *Sender) obstacle(h *holdings, b *bundle) string {
 	p, here := h.view.Policy(), "region "+h.view.HomeOf(nil)
+	tenant, _ := p.TenantName(b.tenant)
+	members, survives := s.cfg.Group.AccessOf(tenant)
 	switch {
 	case s.cfg.Level() < record.LevelSurvival:
 		return here + " must finish its upgrade first"
+	case survives && slices.Contains(members, h.region.Region.GetId()) && !slices.Contains(members, s.self):
+		return here + " is no member of the group that stores them, so its copies may be outdated"
 	case p.Ceiling(b.tenant, h.region.Region.GetId()) == nil:
 		return fmt.Sprintf("%s does not accept shared access from region %s; see `supercluster tenant link --accept-access`",
 			here, h.region.Name)

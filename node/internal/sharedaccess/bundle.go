@@ -65,6 +65,13 @@ func (s *Sender) holdingsOf(ctx context.Context, id string) (*holdings, error) {
 			b.adoption, b.certificates = a, a.GetCertificates()
 		}
 	}
+	for h := range view.Policy().Versioned() { // the group's versions replace the replicas
+		if h.Home == region.Alias && !h.Own() {
+			key := record.Key{Tenant: h.Item.Tenant, Kind: record.KindAccessReplica, Name: h.Item.String()}
+			c.addReplica(&record.Record{Key: key, Value: view.Policy().Version(h).Value})
+			c.seen[h.Item] = true
+		}
+	}
 	_, err = s.cfg.Region.Load(ctx, func(r record.Record) error {
 		if r.Key.Kind == record.KindCertificate {
 			c.addCertificate(&r)

@@ -10,6 +10,7 @@ import (
 	"supercluster/internal/security/revocations"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry"
 	"supercluster/registry/rbac"
 )
 
@@ -35,13 +36,19 @@ func (s *step) loadEnded(rows state.Reader) error {
 	if !ok {
 		return nil
 	}
-	var revoked revocations.List
-	if self, known := s.view.RegionAt(record.ScopeRegion); known {
+	revoked, err := revokedHere(s.view, rows)
+	s.ended = revoked.Has(r.Token.StoredToken) || s.item.Label() == "" && s.view.Policy().Superseded(s.item.Tenant, r.Token.GetShared())
+	return err
+}
+
+// revokedHere lists the tokens that this region has revoked.
+func revokedHere(view *registry.View, rows state.Reader) (*revocations.List, error) {
+	revoked := &revocations.List{}
+	if self, known := view.RegionAt(record.ScopeRegion); known {
 		revoked.Merge(self.Region.GetSetup())
 	}
 	_, err := revoked.MergeNotes(rows)
-	s.ended = revoked.Has(r.Token.StoredToken) || s.item.Label() == "" && s.view.Policy().Superseded(s.item.Tenant, r.Token.GetShared())
-	return err
+	return revoked, err
 }
 
 // loadReleased ends a withdrawn binding if this region was taken over. As a local binding, it would give

@@ -11,12 +11,16 @@
 // A region adopts the records of a lost or retiring one by storing them as NAME@ORIGIN and sending them
 // like its own, followed by an rbac.Adoption. A region that follows stores and sends that adoption too.
 //
+// While a tenant's namespace `default` survives its region, the group also stores an rbac.Version of each item of its members.
+// They store those versions too, and prefer them to the replicas, which are still sent.
+//
 // Invariants:
 //
 //	I1 a record that is in step causes no write
 //	I2 a restored region does not send again what its peers know was withdrawn
 //	I3 an access setting is removed when its tenant link or its peer is
 //	I4 an adopted token never exceeds the ceiling of any of its homes, and the record of its origin never applies again
+//	I5 a write of an item that the group stores is acknowledged only after the group has committed it
 //
 // A Sender is safe for concurrent use.
 package sharedaccess
@@ -30,6 +34,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -75,11 +80,14 @@ type Views interface {
 type Config struct {
 	Region Region
 	Views  Views
+	Group  Group
 	Log    *slog.Logger
 	Meter  metric.Meter
 	// Self is the ID of this region, and Level returns its feature level.
 	Self  [16]byte
 	Level func() uint32
+	// Silence returns how long a peer has not been heard, and false if it never was.
+	Silence func(region [16]byte) (time.Duration, bool)
 	// Operator reports whether a principal of a peer may change the homes of a tenant.
 	Operator func(region [16]byte, principal string, tenant uint32) bool
 }
@@ -89,6 +97,11 @@ type Sender struct {
 	cfg  Config
 	self string
 	wake chan struct{}
+	// caughtUp has the time of the region's last fence once that has ended, and this server has compared all items with the group.
+	caughtUp atomic.Pointer[int64]
+	// checked is set while shared tokens need not wait for the group. began is when FollowGroup did, or -1 if there was no group.
+	checked atomic.Bool
+	began   atomic.Int64
 
 	mu sync.Mutex
 	at record.Positions // of the last commit that was read
@@ -302,7 +315,7 @@ func (s *Sender) pass(ctx context.Context) error {
 	g.SetLimit(workers)
 	for _, st := range steps {
 		g.Go(func() error {
-			if err := st.run(ctx, &s.cfg); ctx.Err() == nil {
+			if err := st.run(ctx, s); ctx.Err() == nil {
 				s.finish(st, err)
 			}
 			return nil
@@ -314,7 +327,8 @@ func (s *Sender) pass(ctx context.Context) error {
 func (s *Sender) finish(st *step, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, dirty := s.dirty[st.item]; err != nil {
+	_, dirty := s.dirty[st.item]
+	if err != nil {
 		s.failed[st.item] = !lasting(err) && !fault.Is(err, fault.Exhausted)
 	} else if st.unused() && !dirty {
 		delete(s.tracked, st.item)

@@ -63,7 +63,8 @@ func (c stored) sent() bool   { return c.digest.Value != nil }
 
 func (s *step) unused() bool { return len(s.regions) == 0 }
 
-func (s *step) run(ctx context.Context, cfg *Config) error {
+func (s *step) run(ctx context.Context, sender *Sender) error {
+	cfg := &sender.cfg
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	s.view = cfg.Views.View()
@@ -75,16 +76,24 @@ func (s *step) run(ctx context.Context, cfg *Config) error {
 	if release(); err != nil {
 		return err
 	}
+	// After a restore, the group has a newer version than the peers' replicas.
+	own := rbac.Homed{Item: s.item, Home: record.ScopeRegion}
+	inGroup := s.view.Policy().Version(own).Number != 0
+	if s.federation.FencedAt != 0 && !s.item.IsSetting() && slices.ContainsFunc(s.copies, stored.healed) &&
+		!sender.hasCaughtUp(s.federation) && (inGroup || sender.tenantState(s.view, s.item.Tenant).survives) {
+		return errAgain
+	}
 	repair, err := s.repair()
 	if err != nil {
 		return err
 	}
-	if len(repair) > 0 {
+	if len(repair) > 0 && !inGroup {
 		txn := &record.Txn{Shard: record.ShardSystem, Then: repair}
 		rbac.Require(txn, s.item.Key(), s.source.ModifyRevision)
+		rbac.Require(txn, own.VersionKey(), 0)
 		return cmp.Or[error](propose(ctx, cfg.Region, 0, txn), errAgain)
 	}
-	if s.unverifiable() {
+	if s.unverifiable() && !inGroup {
 		s.problem = "the record had not been sent when the restored backup was made, and may have been withdrawn since: create it again"
 		return nil
 	}

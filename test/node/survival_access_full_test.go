@@ -1,0 +1,175 @@
+//go:build full
+
+package node
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// useAll uses a token in all regions until the returned function is called. It must have its permissions all the time.
+func useAll(t *testing.T, all []meshRegion, token string) (stop func()) {
+	done := make(chan struct{})
+	var users sync.WaitGroup
+	for _, r := range all {
+		users.Go(func() {
+			for {
+				if _, remarks, code := r.try("", "config list"+token); code != 0 {
+					t.Errorf("%s: %s", r.Config.Region, remarks)
+					return
+				}
+				select {
+				case <-done:
+					return
+				case <-time.After(20 * time.Millisecond):
+				}
+			}
+		})
+	}
+	stop = sync.OnceFunc(func() {
+		close(done)
+		users.Wait()
+	})
+	t.Cleanup(stop)
+	return stop
+}
+
+func TestSurvival_SharedAccessIsSwitchedOnAndOff(t *testing.T) {
+	_, all := startAccessRegions(t, 4)
+	dc1, dc2, outsider := all[0], all[1], all[3]
+	ci, early, late := dc1.share("ci", "dc2,dc3,dc4"), dc1.share("early", "dc2,dc4"), dc1.share("late", "dc2,dc4")
+	dc1.apply("{kind: binding, name: ci, regions: [dc2, dc3, dc4], roles: [reader], subjects: [{token: ci}]}")
+	dc1.apply("{kind: binding, name: local, roles: [admin], subjects: [{token: ci}]}")
+	for _, r := range all {
+		r.succeeds("config list" + ci)
+	}
+	stop := useAll(t, all, ci)
+	check := func() {
+		t.Helper()
+		dc1.do("get roles" + ci)
+		dc2.rejects("get roles"+ci, tokenDenied)
+		dc1.shows("whoami"+ci, "default/token:ci")
+		dc2.shows("whoami"+ci, "default/token:ci@dc1")
+	}
+	dc1.do(enableSurvival)
+	dc2.awaitVersions(4)
+	check()
+	dc2.do("token revoke early@dc1")
+	outsider.shows("whoami"+early, tokenRejected)
+	outsider.share("regional", "dc1")
+	dc1.shows("token list", "regional@dc4")
+
+	dc1.do("namespace federate default --survive node --home dc2")
+	for _, r := range all {
+		r.awaitVersions(0)
+		r.rejects("whoami"+early, tokenRejected)
+	}
+	check()
+	dc2.shows("get binding ci@dc1", "there is no binding")
+	dc1.do("token revoke late")
+	dc2.shows("whoami"+late, tokenRejected)
+
+	dc1.do(enableSurvival)
+	dc2.awaitVersions(2)
+	check()
+	stop()
+	for _, r := range all {
+		r.rejects("whoami"+late, tokenRejected)
+	}
+}
+
+func TestSurvival_SharedAccessReturnsToAMemberThatLostData(t *testing.T) {
+	for _, from := range []string{"nothing", "before the group", "the group"} {
+		t.Run(from, func(t *testing.T) {
+			d, all := startAccessRegions(t, 3)
+			dc1, dc2, backup := all[0], all[1], filepath.Join(t.TempDir(), "old")
+			save := func(when string) {
+				if when == from {
+					awaitPeerLists(t, d)
+					dc1.restart(func() {
+						if err := os.CopyFS(backup, os.DirFS(dc1.Config.DataDir)); err != nil {
+							t.Fatal(err)
+						}
+					})
+				}
+			}
+			kept, banned, foreign := dc1.share("kept", "dc2,dc3"), dc1.share("banned", "dc2,dc3"), dc2.share("foreign", "dc1")
+			dc1.apply("%s\n---\n%s", sharedBinding("ci", "reader", "kept", "new"), sharedBinding("ended", "admin", "kept"))
+			dc2.shows("token list", "banned@dc1")
+			save("before the group")
+			dc1.succeeds(enableSurvival)
+			dc1.awaitVersions(5)
+			dc2.awaitVersions(5)
+			dc1.awaitGroup()
+			save("the group")
+			dc1.succeeds("kv put joined yes")
+			dc1.awaitGroup()
+			created := dc1.share("new", "dc2,dc3")
+			awaitPeerLists(t, d)
+			if err := d.Kill("dc1"); err != nil {
+				t.Fatal(err)
+			}
+			dc2.succeeds("kv put elected yes")
+			dc2.do("token revoke banned@dc1")
+			dc2.do("token revoke foreign")
+			dc2.do("delete binding ended@dc1")
+			if from == "nothing" {
+				wipeDevRegion(t, dc1.Config.DataDir)
+			} else {
+				dc1.Config.DataDir = backup
+			}
+			if err := dc1.Start(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			dc1.neverAccepts(banned)
+			dc1.neverAccepts(foreign)
+			dc1.succeeds("config list" + created)
+			dc1.succeeds("config list" + kept)
+			dc1.shows("get binding ended", "there is no binding")
+			dc1.awaitGroup()
+			dc1.share("afterwards", "dc2")
+			for _, r := range all {
+				r.rejects("whoami"+banned, tokenRejected)
+				r.rejects("config put c 1"+kept, tokenDenied)
+				if list := r.do("token list"); strings.Contains(list, "banned") || !strings.Contains(list, "kept") {
+					t.Errorf("%s: %s", r.Config.Region, list)
+				}
+			}
+		})
+	}
+}
+
+func TestSurvival_SharedAccessIsAdoptedFromTheGroup(t *testing.T) {
+	d, all := startAccessRegions(t, 3)
+	dc1, dc2, dc3 := all[0], all[1], all[2]
+	dc1.do(enableSurvival)
+	dc1.awaitGroup()
+	kept, banned := dc1.share("kept", "dc2,dc3"), dc1.share("banned", "dc2,dc3")
+	dc1.apply("%s\n---\n%s", sharedBinding("ci", "reader", "kept"), sharedBinding("ended", "admin", "kept"))
+	dc1.do("config put sent yes")
+	if err := d.Kill("dc1"); err != nil {
+		t.Fatal(err)
+	}
+	dc3.succeeds("kv put elected yes")
+	dc3.do("token revoke banned@dc1")
+	dc3.do("delete binding ended@dc1")
+	dc2.shows("get binding ended@dc1", "there is no binding")
+	stop := useAll(t, all[1:], kept)
+	dc2.succeeds("region adopt dc1 --yes")
+	dc3.shows("rbac shared -o yaml", "home: dc2")
+	dc3.awaitVersions(6)
+	stop()
+	for _, r := range all[1:] {
+		r.rejects("whoami"+banned, tokenRejected)
+		r.rejects("config put c 1"+kept, tokenDenied)
+	}
+	dc3.shows("get binding ci@dc1", "ci@dc1")
+	dc3.apply("%s", sharedBinding("ci@dc1", "editor", "kept"))
+	dc2.succeeds("service register web --id one --address 127.0.0.1 --port 80" + kept)
+	dc3.do("token revoke kept@dc1")
+	dc2.shows("whoami"+kept, tokenRejected)
+}
