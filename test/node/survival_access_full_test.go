@@ -3,12 +3,17 @@
 package node
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // useAll uses a token in all regions until the returned function is called. It must have its permissions all the time.
@@ -83,7 +88,7 @@ func TestSurvival_SharedAccessIsSwitchedOnAndOff(t *testing.T) {
 }
 
 func TestSurvival_SharedAccessReturnsToAMemberThatLostData(t *testing.T) {
-	for _, from := range []string{"nothing", "before the group", "the group"} {
+	for _, from := range []string{"nothing", "before the group", "the group", "a backup"} {
 		t.Run(from, func(t *testing.T) {
 			d, all := startAccessRegions(t, 3)
 			dc1, dc2, backup := all[0], all[1], filepath.Join(t.TempDir(), "old")
@@ -106,6 +111,10 @@ func TestSurvival_SharedAccessReturnsToAMemberThatLostData(t *testing.T) {
 			dc2.awaitVersions(5)
 			dc1.awaitGroup()
 			save("the group")
+			if from == "a backup" {
+				backup = t.TempDir()
+				dc1.do("backup create --out %s", backup)
+			}
 			dc1.succeeds("kv put joined yes")
 			dc1.awaitGroup()
 			created := dc1.share("new", "dc2,dc3")
@@ -117,13 +126,13 @@ func TestSurvival_SharedAccessReturnsToAMemberThatLostData(t *testing.T) {
 			dc2.do("token revoke banned@dc1")
 			dc2.do("token revoke foreign")
 			dc2.do("delete binding ended@dc1")
-			if from == "nothing" {
-				wipeDevRegion(t, dc1.Config.DataDir)
-			} else {
-				dc1.Config.DataDir = backup
-			}
-			if err := dc1.Start(t.Context()); err != nil {
-				t.Fatal(err)
+			switch from {
+			case "nothing":
+				dc1.restart(func() { wipeDevRegion(t, dc1.Config.DataDir) })
+			case "a backup":
+				secretSite{Region: dc1.Region, t: t, ctx: t.Context()}.restoreFrom(backup)
+			default:
+				dc1.restart(func() { dc1.Config.DataDir = backup })
 			}
 			dc1.neverAccepts(banned)
 			dc1.neverAccepts(foreign)
@@ -172,4 +181,61 @@ func TestSurvival_SharedAccessIsAdoptedFromTheGroup(t *testing.T) {
 	dc2.succeeds("service register web --id one --address 127.0.0.1 --port 80" + kept)
 	dc3.do("token revoke kept@dc1")
 	dc2.shows("whoami"+kept, tokenRejected)
+}
+
+// Each region revokes all but its last token, and writes the same role, while the setting changes.
+func TestSurvival_SharedAccessConvergesUnderWrites(t *testing.T) {
+	_, all := startAccessRegions(t, 3)
+	dc1 := all[0]
+	dc1.apply("%s", sharedRole("config"))
+	var writers sync.WaitGroup
+	stop, last := make(chan struct{}), make([]string, len(all))
+	finish := sync.OnceFunc(func() {
+		close(stop)
+		writers.Wait()
+	})
+	defer finish()
+	for i, r := range all {
+		others := all[(i+1)%3].Config.Region + "," + all[(i+2)%3].Config.Region
+		role := strings.Replace(sharedRole("config"), "deploy", "deploy"+strings.Repeat("@dc1", min(i, 1))+", description: TEXT", 1)
+		writers.Go(func() {
+			for n := 0; ; n++ {
+				name := fmt.Sprintf("t%d-%d", i, n)
+				if _, _, code := r.try("", "token create "+name+" --regions "+others); code == 0 {
+					if _, remarks, code := r.try("", "token revoke "+last[i]); code != 0 && last[i] != "" {
+						t.Errorf("%s: %s", last[i], remarks)
+					}
+					last[i] = name
+				}
+				r.try(strings.Replace(role, "TEXT", name, 1), "apply -f -")
+				select {
+				case <-stop:
+					return
+				case <-time.After(200 * time.Millisecond):
+				}
+			}
+		})
+	}
+	for _, line := range []string{enableSurvival, "namespace federate default --survive node --home dc2", enableSurvival} {
+		dc1.do("%s", line)
+		from := dc1.Running().Region.Freshness().Positions.System
+		wait.For(t, 2*time.Minute, "more writes", func() bool { return dc1.Running().Region.Freshness().Positions.System > from+150 })
+	}
+	finish()
+	for _, r := range all {
+		var list string
+		agrees := func() bool {
+			list = r.do("token list")
+			return strings.Count(list, "\nt") == len(last) && !slices.ContainsFunc(last, func(s string) bool { return !strings.Contains(list, s) })
+		}
+		if !wait.WithBackoff(time.Minute, agrees) {
+			t.Errorf("%s: want %v, got %s", r.Config.Region, last, list)
+		}
+	}
+	description := regexp.MustCompile(`description: .*`)
+	for _, r := range all[1:] {
+		wait.For(t, time.Minute, "the same role", func() bool {
+			return description.FindString(r.do("get role deploy@dc1 -o yaml")) == description.FindString(dc1.do("get role deploy -o yaml"))
+		})
+	}
 }
