@@ -43,6 +43,9 @@ func (c *Core) Serial() uint64 { return c.serial }
 // Secrets returns the key with which the store encrypts private keys and tokens. It may be nil.
 func (c *Core) Secrets() *envelope.Key { return c.Reads.cfg.Secrets }
 
+// IsGroup reports whether the store is a replica of the group.
+func (c *Core) IsGroup() bool { return c.Reads.cfg.Spread != nil }
+
 // Views returns the views of the store.
 func (c *Core) Views() Views { return c.Reads.cfg.Views }
 

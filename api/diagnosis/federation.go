@@ -15,7 +15,7 @@ var problemResults = map[string]Result{
 	"access-unsent": Warning, "certificate-unsynced": Warning, "namespace-unshared": Warning, "retired": Warning,
 	"peer-down": Warning, "link-down": Warning, "region-taken-over": Warning,
 	"secret-contested": Warning, "secret-rotation-paused": Warning, "secret-superseded": Warning,
-	"survival-degraded": Warning, "survival-waiting": Warning,
+	"survival-degraded": Warning, "survival-waiting": Warning, "survival-sealed": Warning,
 }
 
 // federationProblems reports each state that needs an operator once. advice is for those that have

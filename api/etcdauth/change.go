@@ -1,11 +1,14 @@
 package etcdauth
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/core"
 	"supercluster/internal/base/fault"
@@ -14,6 +17,7 @@ import (
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
+	"supercluster/secrets/keyring"
 )
 
 // Limits of a namespace. With them, deleting a role that every user has fits into one transaction.
@@ -78,6 +82,15 @@ func (d *draft) put(name string, v any) error {
 	value, err := json.Marshal(v)
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot encode the etcd %s", name)
+	}
+	if d.secrets != nil && strings.HasPrefix(name, userPrefix) {
+		sealed, err := rbac.Seal(d.secrets, rbac.SettingKey(d.prefix+name), value, keyring.Random)
+		if err == nil {
+			value, err = proto.Marshal(sealed)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	if d.growth += len(value) - len(d.setting(name).Value); !d.has(name) {
 		d.growth += len(d.prefix) + len(name)
@@ -148,11 +161,11 @@ func (a *Authenticator) commit(
 	}
 	for range maxAttempts {
 		res, err = store.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
-			d := &draft{realm: realmOf(v, in), txn: txn}
+			d := &draft{realm: realmIn(store, v, in), txn: txn}
 			if !d.exists() {
 				return errNoNamespace(in)
 			}
-			if err := stillAllowed(ctx, in, authenticate); err != nil {
+			if err := cmp.Or(d.checkKey(), stillAllowed(ctx, in, authenticate)); err != nil {
 				return err
 			}
 			d.changes++

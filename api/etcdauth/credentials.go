@@ -269,9 +269,11 @@ func (a *Authenticator) current(in registry.NamespaceKey) (realm, error) {
 	if err != nil {
 		return realm{name: in, policy: a.cfg.Views.View().Policy()}, err
 	}
-	r := realmOf(store.Reads.Current(), in)
-	r.store = store.Serial()
-	return r, nil
+	r := realmIn(store, store.Reads.Current(), in)
+	if r.enabled() {
+		err = r.checkKey()
+	}
+	return r, err
 }
 
 // await is current, but waits while the namespace is moving to another store.

@@ -11,10 +11,12 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 
+	"supercluster/api/core"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
+	"supercluster/secrets/envelope"
 )
 
 // The name of a setting is settingPrefix, the IDs of the tenant and the namespace, and one of the others.
@@ -67,6 +69,8 @@ type realm struct {
 	policy *rbac.Policy
 	// store is the serial number of the core that has the namespace.
 	store uint64
+	// secrets is set in a group, which encrypts users because its witness must not be able to make their tokens.
+	secrets *envelope.Key
 	// prefix starts the names of its settings. It is empty if the namespace does not exist.
 	prefix string
 	// stored is the revision of the state record, which every change writes.
@@ -94,6 +98,21 @@ func realmOf(v *registry.View, name registry.NamespaceKey) realm {
 		r.stored, r.changes, r.enabledAt = state.Revision, binary.BigEndian.Uint64(state.Value), binary.BigEndian.Uint64(state.Value[8:])
 	}
 	return r
+}
+
+// realmIn is realmOf for a view of a store.
+func realmIn(store *core.Core, v *registry.View, name registry.NamespaceKey) realm {
+	r := realmOf(v, name)
+	if r.store = store.Serial(); store.IsGroup() {
+		r.secrets = store.Secrets()
+	}
+	return r
+}
+
+// checkKey fails if this node cannot decrypt the users.
+func (r *realm) checkKey() error {
+	_, err := r.secrets.Resolve("")
+	return err
 }
 
 func (r *realm) exists() bool { return r.prefix != "" }
@@ -131,6 +150,12 @@ func load[T user | role](r *realm, name string, missing error) (*T, error) {
 	s := r.setting(name)
 	if s.Revision == 0 {
 		return nil, missing
+	}
+	if sealed := rbac.SealedUser(s.Value); sealed != nil && r.secrets != nil {
+		var err error
+		if s.Value, err = rbac.Open(r.secrets, rbac.SettingKey(s.Name), sealed); err != nil {
+			return nil, err
+		}
 	}
 	v := new(T)
 	if json.Unmarshal(s.Value, v) != nil { // the error could quote the record

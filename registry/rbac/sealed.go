@@ -1,6 +1,7 @@
 package rbac
 
 import (
+	"fmt"
 	"iter"
 	"strings"
 
@@ -26,6 +27,15 @@ func Open(k *envelope.Key, at record.Key, s *pb.SealedKey) ([]byte, error) {
 	return k.Open(at.Name, envelope.Sealed{Key: s.GetKey(), DataKey: s.GetDataKey(), Data: s.GetData()})
 }
 
+// SealedUser returns the record of an etcd user if it is encrypted, as it is in a group. A region stores a JSON object.
+func SealedUser(value []byte) *pb.SealedKey {
+	sealed := &pb.SealedKey{}
+	if len(value) == 0 || value[0] == '{' || proto.Unmarshal(value, sealed) != nil {
+		return nil
+	}
+	return sealed
+}
+
 // Sealed lists the records of the realms of a namespace that hold a secret, each with the ID of its key.
 func (p *Policy) Sealed(tenant, namespace uint32) iter.Seq2[record.Key, string] {
 	prefix := namespacePrefix(tenant, namespace)
@@ -34,6 +44,11 @@ func (p *Policy) Sealed(tenant, namespace uint32) iter.Seq2[record.Key, string] 
 			_, name, _ := strings.Cut(s.Name[len(prefix):], "/")
 			sealed := &pb.SealedKey{}
 			if strings.HasPrefix(name, SealedPrefix) && proto.Unmarshal(s.Value, sealed) == nil && !yield(SettingKey(s.Name), sealed.GetKey()) {
+				return
+			}
+		}
+		for s := range p.Settings(fmt.Sprintf("%setcd/%x/%x/user/", SettingPrefix, tenant, namespace)) {
+			if sealed := SealedUser(s.Value); sealed != nil && !yield(SettingKey(s.Name), sealed.GetKey()) {
 				return
 			}
 		}

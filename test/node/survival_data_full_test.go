@@ -148,7 +148,11 @@ func TestSurvival_WitnessRevealsNoSecret(t *testing.T) {
 	_, all := startVaultRegions(t, 3)
 	dc1, dc3 := all[0], all[2]
 	b := dc1.furnish()
+	users := importOK(clientv3.New(clientv3.Config{Endpoints: []string{dc1.Config.Listen.Etcd}}))
+	defer users.Close()
+	importOK(users.UserAdd(t.Context(), "before", "password"))
 	dc1.succeeds(enableSurvival)
+	importOK(users.UserAdd(t.Context(), "after", "password"))
 	dc1.do("secret put after password=CANARY-after")
 	dc1.do("kv put marker VISIBLE-MARKER")
 	dc3.shows("kv get marker", "VISIBLE-MARKER")
@@ -168,7 +172,7 @@ func TestSurvival_WitnessRevealsNoSecret(t *testing.T) {
 	if !bytes.Contains(all3, []byte("VISIBLE-MARKER")) {
 		t.Fatal("the search does not find a plain value")
 	}
-	for _, secret := range []string{"CANARY", b.token, b.child, b.consul} {
+	for _, secret := range []string{"CANARY", `{"hash":`, b.token, b.child, b.consul} {
 		if bytes.Contains(all3, []byte(secret)) {
 			t.Errorf("the witness has %q", secret)
 		}
@@ -208,6 +212,10 @@ func TestSurvival_EtcdUsers(t *testing.T) {
 	all[1].succeeds(enableSurvival)
 	works(all[0])
 	works(all[1])
+	if _, err := connect(all[2], clientv3.Config{}).Put(within(t, time.Second), "app/k", "v"); err == nil {
+		t.Error("the witness accepts a write without a user")
+	}
+	all[0].do("secret rekey --master")
 	importOK(0, d.Kill("dc1"))
 	works(all[1])
 	importOK(0, all[0].Start(t.Context()))

@@ -82,6 +82,10 @@ func isSealedSetting(id ID) bool {
 	return id.Kind == record.KindSetting && len(parts) == 3 && parts[0]+"/" == loginSettings && strings.HasPrefix(parts[2], rbac.SealedPrefix)
 }
 
+func isUser(id ID) bool {
+	return id.Kind == record.KindSetting && strings.HasPrefix(id.Name, etcdSettings+"user/")
+}
+
 var stable = proto.MarshalOptions{Deterministic: true}
 
 // export converts a record of the space.
@@ -109,7 +113,10 @@ func (s *Space) export(ctx context.Context, rec *record.Record) (x *Item, err er
 			return err
 		})
 		x.Value = nil
-	case x.Kind == record.KindSetting && strings.HasPrefix(x.Name, etcdSettings+"user/"):
+	case isUser(x.ID):
+		if sealed := rbac.SealedUser(x.Value); sealed != nil && s.SealsUsers {
+			x.Value, err = s.open(rec.Key.Name, sealed)
+		}
 		x.Value = editJSON(x.Value, func(user map[string]json.RawMessage) {
 			if user["signed"] == nil { // its tokens stay valid
 				user["signed"], _ = json.Marshal(s.etcdPrefix())
@@ -183,12 +190,19 @@ func (s *Space) restore(ctx context.Context, x *Item) (op record.TxnOp, err erro
 			return err
 		})
 	case isSealedSetting(x.ID):
-		var sealed *pb.SealedKey
-		if sealed, err = s.seal(op.Key.Name, x.Secret); err == nil {
-			op.Value, err = proto.Marshal(sealed)
-		}
+		op.Value, err = s.sealSetting(op.Key.Name, x.Secret)
+	case isUser(x.ID) && s.SealsUsers:
+		op.Value, err = s.sealSetting(op.Key.Name, x.Value)
 	}
 	return op, err
+}
+
+func (s *Space) sealSetting(name string, secret []byte) ([]byte, error) {
+	sealed, err := s.seal(name, secret)
+	if err != nil {
+		return nil, err
+	}
+	return proto.Marshal(sealed)
 }
 
 func (s *Space) tenantUID() string {

@@ -33,6 +33,8 @@ type Store struct {
 	View     func() *registry.View
 	Secrets  *store.Store
 	Envelope *envelope.Key
+	// SealsUsers is set in a group, which encrypts the users of etcd.
+	SealsUsers bool
 }
 
 // Space is one namespace of a store at one moment.

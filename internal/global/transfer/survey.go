@@ -87,7 +87,7 @@ func (s *Space) inspect(out *Survey, rec *record.Record) (follows bool) {
 	case id.Kind == record.KindToken:
 		m := &pb.StoredToken{}
 		out.Encrypted = out.Encrypted || proto.Unmarshal(rec.Value, m) == nil && m.GetGrant().GetSealed() != nil
-	case id.Kind == record.KindSecretValue || isSealedSetting(id):
+	case id.Kind == record.KindSecretValue || isSealedSetting(id) || isUser(id):
 		out.Encrypted = true
 	case id == ID{record.KindSetting, loginSettings + "consul/settings"}:
 		var settings struct{ EnforceLocalTokens bool }

@@ -2,7 +2,7 @@
 //
 // The group is a region without listeners whose nodes run inside the servers of its member regions. It has its own identity, and
 // is a peer of each region of its tenants, so placed records reach it by a planned move and leave it in signed channels. Keys,
-// leases and locks are read and written in the replica of the server that a client calls.
+// leases, locks, secrets and logins are read and written in the replica of the server that a client calls.
 //
 // A Host runs in every server. It chooses the group, joins it and keeps the replica running. The group's leader carries out the
 // changes of the setting, which are stored in the group, so an interrupted command does not stop them.
@@ -15,6 +15,8 @@
 //	I3 a failing replica, or a group without a leader, does not stop its host
 //	I4 the files of a replica are deleted only after its successor has caught up, or the group has been removed
 //	I5 only a restore begins another history; a replica talks to none of another history, and stops when it learns of a later one
+//	I6 a store deletes the data of a namespace only after the setting says that the other one has it
+//	I7 the witness never gets a root key, and a root key is used only after two members have stored it
 //
 // The methods of Host are safe for concurrent use.
 package group

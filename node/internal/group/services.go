@@ -52,6 +52,7 @@ func (r *replica) addServices() (err error) {
 	// The ring has no log, because a witness is meant to be sealed. The status reports a member that is.
 	r.ring = keyring.New(keyring.Config{Region: r.store, Load: r.roots.load, Node: h.cfg.Node, Peers: keyHolders{r}, View: r.views.View})
 	r.data = transfer.Store{Region: r.store, View: r.views.View, Secrets: store.New(r.store, r.views, r.ring), Envelope: r.ring.Envelope()}
+	r.data.SealsUsers = true
 	r.store.Handle(noderpc.KeyRing, r.ring.Handle)
 	r.store.Handle(noderpc.GroupKeys, r.handleKeys)
 	r.store.Handle(noderpc.GroupAwait, r.handleAwait)

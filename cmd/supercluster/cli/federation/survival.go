@@ -17,7 +17,8 @@ import (
 const survivalHelp = `
 
 With --survive region, the namespace moves to a group whose replicas run inside the servers of at least three regions.
-The loss of one region then loses no write and needs no command, and keys, leases and locks are the same in all of them.
+The loss of one region then loses no write and needs no command, and keys, locks, secrets and logins are the same in all
+of them. Existing data moves along while it is in use, but leases must end first.
 Each write takes a round trip between regions. Run the command once, in one of those regions; --home leads while it is
 healthy. Their servers need federation.host-group: true. If the command is interrupted, run it again. --survive node
 moves the namespace back to --home.`
