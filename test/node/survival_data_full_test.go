@@ -18,6 +18,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"supercluster/internal/testutil/testreceiver"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 )
@@ -293,4 +294,34 @@ func TestSurvival_RotatesOnceAndReplacesKeys(t *testing.T) {
 	dc2.has(b)
 	dc2.do("secret rotate session")
 	dc2.checkInput("", "secret get session -o json", true, `"version": "3"`)
+}
+
+func TestSurvival_SecretsOutliveTwoRegions(t *testing.T) {
+	d, all := startVaultRegions(t, 3)
+	dc1, dc2 := all[0], all[1]
+	b := dc1.furnish()
+	dc1.succeeds(enableSurvival)
+	all[2].succeeds("kv get app/key")
+	file := all[2].groupBackup("")
+	importOK(0, d.Kill("dc1"))
+	importOK(0, d.Kill("dc3"))
+	importOK(0, dc2.restoreGroup(file))
+	dc2.shows("region readiness", "survival-fenced")
+	dc2.succeeds("region unfence --group --yes")
+	dc2.has(b)
+}
+
+func TestSurvival_SecretsInDocumentsAndWebhooks(t *testing.T) {
+	_, all := startVaultRegions(t, 3)
+	dc1, dc2, receiver := all[0], all[1], testreceiver.Start(t)
+	surviveEverywhere(all)
+	dc2.apply("%s", webhookDocument("secrets", receiver.URL, "kinds: [secret], "+withSecret))
+	const config = "{kind: config, name: c, value: v}\n"
+	dc1.checkInput(config+"---\n{kind: secret, name: db, description: orders}", "apply -f - --set app", true, "db")
+	dc2.checkInput("", "get secret db -o yaml", true, "orders")
+	dc2.checkInput("", "get secret", true, "db")
+	receiver.Await("db")
+	dc1.checkInput(config, "apply -f - --set app --prune --force", true, "")
+	dc2.do("delete secret db")
+	dc1.shows("secret get db", "there is no secret")
 }
