@@ -89,7 +89,7 @@ func (h *healing) nameLosses() error {
 		if err := h.loseAccessChanges(r); err != nil {
 			return err
 		}
-		alone, shared, err := namespaceNames(r)
+		alone, shared, err := namespaceNames(r, h.f.peers.StoredByGroup)
 		h.loseWrites(alone, "is not federated, so no other region has a copy: all writes")
 		// Nothing that is left shows whether there were such writes.
 		h.loseWrites(shared, "is federated, but its keys, leases and secrets are not: any writes to them")
@@ -123,8 +123,8 @@ func (h *healing) loseWrites(namespaces []string, what string) {
 }
 
 // namespaceNames lists the namespaces that exist only in this region and the federated ones, as
-// tenant/namespace.
-func namespaceNames(r state.Reader) (alone, shared []string, err error) {
+// tenant/namespace. It omits those that survive, of which this region has lost nothing.
+func namespaceNames(r state.Reader, survives func(tenant, namespace uint32) bool) (alone, shared []string, err error) {
 	type id struct{ tenant, namespace uint32 }
 	federated := map[id]bool{}
 	if err := state.EachFederated(r, func(tenant, namespace uint32, _ *record.FederatedNamespace) error {
@@ -146,10 +146,12 @@ func namespaceNames(r state.Reader) (alone, shared []string, err error) {
 		return nil, nil, err
 	}
 	for k, name := range namespaces {
-		if name = tenants[k.tenant] + "/" + name; federated[k] {
-			shared = append(shared, name)
-		} else {
+		name = tenants[k.tenant] + "/" + name
+		switch {
+		case !federated[k]:
 			alone = append(alone, name)
+		case !survives(k.tenant, k.namespace):
+			shared = append(shared, name)
 		}
 	}
 	slices.Sort(alone)
