@@ -114,6 +114,7 @@ func (s *Sender) adopt(ctx context.Context, h *holdings, b *bundle, principal st
 		Item:           rbac.Item{Tenant: b.tenant, Type: rbac.ItemAdoption, Name: h.labelFor(b)},
 		AccessAdoption: &pb.AccessAdoption{Homes: []string{h.region.Region.GetId()}, Accessors: b.accessors(), Certificates: b.certificates},
 	}
+	next.Accessors = slices.Compact(slices.Sorted(slices.Values(append(next.Accessors, b.revoked...))))
 	if b.adoption != nil {
 		next.AccessAdoption, next.Revision = proto.CloneOf(b.adoption.AccessAdoption), b.adoption.Revision
 	}

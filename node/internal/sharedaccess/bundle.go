@@ -29,6 +29,8 @@ type bundle struct {
 	// certificates are named NAMESPACE/NAME.
 	certificates []string
 	digest       [sha256.Size]byte
+	// revoked has the accessors of the tokens that the group has revoked. Their origin may never learn that from the group.
+	revoked []string
 }
 
 type bundleID struct {
@@ -68,8 +70,13 @@ func (s *Sender) holdingsOf(ctx context.Context, id string) (*holdings, error) {
 	for h := range view.Policy().Versioned() { // the group's versions replace the replicas
 		if h.Home == region.Alias && !h.Own() {
 			key := record.Key{Tenant: h.Item.Tenant, Kind: record.KindAccessReplica, Name: h.Item.String()}
-			c.addReplica(&record.Record{Key: key, Value: view.Policy().Version(h).Value})
+			v := view.Policy().Version(h)
+			c.addReplica(&record.Record{Key: key, Value: v.Value})
 			c.seen[h.Item] = true
+			if v.Revoked != "" && h.Item.Label() == "" {
+				b := c.bundle(h.Item.Tenant, "")
+				b.revoked = append(b.revoked, v.Revoked)
+			}
 		}
 	}
 	_, err = s.cfg.Region.Load(ctx, func(r record.Record) error {

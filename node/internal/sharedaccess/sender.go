@@ -315,7 +315,8 @@ func (s *Sender) pass(ctx context.Context) error {
 	g.SetLimit(workers)
 	for _, st := range steps {
 		g.Go(func() error {
-			if err := st.run(ctx, s); ctx.Err() == nil {
+			err := st.run(ctx, s)
+			if ctx.Err() == nil {
 				s.finish(st, err)
 			}
 			return nil
