@@ -180,6 +180,7 @@ func New(cfg Config) (*Federation, error) {
 	f.admission.Rejoiner, f.healer.SignsPeers, f.healer.Listed = f.gate, cfg.HostGroup, f.gate.Listed
 	f.healer.OwnPart = cfg.OwnPart
 	l := cfg.Link
+	f.requireHosts(&l)
 	f.gate.Observe(&l)
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}
 	l.Accept, l.Join, l.Level, l.Log, l.Meter = f.accept, f.admission.Join, record.FeatureLevel, cfg.Log, cfg.Meter
@@ -194,7 +195,9 @@ func New(cfg Config) (*Federation, error) {
 // makeParts makes the parts in their order. Each gets earlier ones, and functions for what it needs of later ones.
 func (f *Federation) makeParts() (err error) {
 	here := f.here
-	f.peers = peering.New(peering.Config{Here: here, Addresses: f.cfg.Addresses, ProbeAddresses: f.cfg.ProbeAddresses, Parted: f.parted})
+	f.peers = peering.New(peering.Config{
+		Here: here, Addresses: f.cfg.Addresses, ProbeAddresses: f.cfg.ProbeAddresses, Parted: f.parted, GroupsLoaded: f.dropFormerHosts,
+	})
 	f.admission = peering.NewAdmission(here, f.peers, func(ctx context.Context, region [16]byte, address string) (*link.Conn, error) {
 		return f.endpoint.DialJoin(ctx, region, address)
 	})

@@ -2,14 +2,16 @@ package federation
 
 import (
 	"context"
-	"encoding/hex"
+	"crypto/tls"
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/internal/recovery"
 	"supercluster/federation/link"
+	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
+	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
@@ -62,11 +64,52 @@ func (f *Federation) forwardToReplica(ctx context.Context, replica *Federation, 
 	return answer, onLink
 }
 
-// OpenTunnels starts to carry the Raft traffic of a group between the servers of its member regions.
-func (f *Federation) OpenTunnels(group *pb.Group) *link.Tunnels {
-	return f.endpoint.OpenTunnels(func(region [16]byte) bool {
-		return slices.Contains(group.GetMembers(), hex.EncodeToString(region[:]))
+// OpenTunnels starts to carry the Raft traffic of a group between the servers of the regions whose IDs hosts returns.
+func (f *Federation) OpenTunnels(hosts func() []string) *link.Tunnels {
+	return f.endpoint.OpenTunnels(func(region [16]byte) bool { return slices.Contains(hosts(), idText(region)) })
+}
+
+// ChangeGroup modifies the members in the document of a group. It may call change several times.
+func (f *Federation) ChangeGroup(ctx context.Context, w record.Writer, change func(*pb.Group) (*pb.Group, error)) error {
+	_, err := f.peers.ChangeSelf(ctx, w, func(doc *pb.Region) (err error) {
+		doc.Group, err = change(doc.GetGroup())
+		return err
 	})
+	return err
+}
+
+// checkHost fails if a server has the identity of a group, but is not in a region that hosts it. Former members know its keys.
+func (f *Federation) checkHost(server link.PeerID) error {
+	p := f.peers.Find(server.Region)
+	if p == nil || p.Doc.GetGroup() == nil {
+		return nil
+	}
+	known := server.Host == f.here.Identity.RegionID || f.peers.Find(server.Host) != nil
+	if !known || f.peers.IsGroup(server.Host) || !slices.Contains(peering.HostsOf(p.Doc.GetGroup()), idText(server.Host)) {
+		return fault.New(fault.Unauthenticated, "server %s is not in a member region of %s", server.Server, p.Doc.GetName())
+	}
+	return nil
+}
+
+// requireHosts adds checkHost to the handshake of links.
+func (f *Federation) requireHosts(l *link.Config) {
+	identify := l.Identify
+	l.Identify = func(state tls.ConnectionState) (link.PeerID, error) {
+		server, err := identify(state)
+		if err == nil {
+			err = f.checkHost(server)
+		}
+		return server, err
+	}
+}
+
+// dropFormerHosts closes the connections that checkHost would no longer accept.
+func (f *Federation) dropFormerHosts() {
+	for _, c := range f.endpoint.Conns() {
+		if err := f.checkHost(c.Peer().PeerID); err != nil && !c.Joining() {
+			c.Close(fault.New(fault.Unavailable, "%v", err))
+		}
+	}
 }
 
 // FollowHosts removes, unlinks and readmits the peers of a group as most of its members have. document returns that of a

@@ -197,6 +197,7 @@ func TestRejoin_GroupVouchesForAnAbsentPeer(t *testing.T) {
 						group.group.Members = append(group.group.Members, idText(s.id))
 					}
 				}
+				w.hosts.Store(group.id, b.id)
 				group.restarts()
 				for _, s := range []*site{absent, group} {
 					s.reachCurrentLevel()
@@ -353,7 +354,8 @@ func TestKeys_RestoredRegion(t *testing.T) {
 // The hold is not among the settings that a healing recovers.
 func TestKeys_HomeIsAGroup(t *testing.T) {
 	withHost(t, func(t *testing.T, w *world, a, _, c *site) {
-		c.group = &pb.Group{}
+		c.group = &pb.Group{Members: []string{idText(a.id)}}
+		w.hosts.Store(c.id, a.id)
 		c.restarts()
 		a.knows(c)
 		a.federate(c)

@@ -185,7 +185,7 @@ func (f *Federation) removalGrant(ctx context.Context, from, region [16]byte) (r
 	tenants, err := f.Admin().TenantsLinkedWith(region)
 	unshared := func(tenant uint32) bool { return !f.SharedWith(from, tenant) || !f.SharedWith(region, tenant) }
 	name, why := f.peers.Name(region), ""
-	hosts := f.here.Identity.Group.GetMembers()
+	hosts := f.peers.OwnGroup().GetMembers()
 	switch {
 	case err != nil:
 		return removal.Grant{}, err

@@ -53,6 +53,8 @@ type world struct {
 	router     simnet.PerfectRouter
 	regions    []*site
 	open       []*server
+	// hosts has the ID of the region that vouches for the servers of each group.
+	hosts sync.Map
 }
 
 // newWorld makes a simulated one. It is to be closed in its bubble.
@@ -242,7 +244,7 @@ func (me *server) run() {
 			Fingerprints: fingerprints, SetRoots: trust.set, Claimed: claimed, Group: s.group,
 		},
 		Link: link.Config{
-			Server: peers, Client: func([16]byte) (*tls.Config, error) { return peers, nil }, Identify: identify, JoinTLS: first,
+			Server: peers, Client: func([16]byte) (*tls.Config, error) { return peers, nil }, Identify: w.identify, JoinTLS: first,
 			Limits: w.limits,
 		},
 	})
@@ -546,6 +548,14 @@ func (t *trust) tls(own tls.Certificate) *tls.Config {
 func verified(s tls.ConnectionState, pool *x509.CertPool) error {
 	_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 	return err
+}
+
+func (w *world) identify(s tls.ConnectionState) (link.PeerID, error) {
+	id, err := identify(s)
+	if host, ok := w.hosts.Load(id.Region); ok {
+		id.Host = host.([16]byte)
+	}
+	return id, err
 }
 
 func identify(s tls.ConnectionState) (id link.PeerID, err error) {

@@ -25,7 +25,7 @@ type peerTrust struct {
 
 // openLinks opens the federation port, and adds it to cfg with the credentials of this server. The issuer renews them while it runs.
 func openLinks(p *process, cfg *federation.Config) (*ca.Issuer, error) {
-	issuer, err := addCredentials(p.identity, p.config.Node, cfg)
+	issuer, err := addCredentials(p.identity, nil, p.config.Node, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -40,9 +40,10 @@ func openLinks(p *process, cfg *federation.Config) (*ca.Issuer, error) {
 	return issuer, nil
 }
 
-// addCredentials gives cfg the identity of a region or a group, and the certificate of one of its servers.
-func addCredentials(id *ca.Identity, node string, cfg *federation.Config) (*ca.Issuer, error) {
-	issuer, err := ca.NewIssuer(ca.IssuerConfig{Identity: id, Server: node, Log: cfg.Log})
+// addCredentials gives cfg the identity of a region or a group, and the certificate of one of its servers. For a group, host
+// is the identity of the server's region.
+func addCredentials(id, host *ca.Identity, node string, cfg *federation.Config) (*ca.Issuer, error) {
+	issuer, err := ca.NewIssuer(ca.IssuerConfig{Identity: id, Host: host, Server: node, Log: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +54,7 @@ func addCredentials(id *ca.Identity, node string, cfg *federation.Config) (*ca.I
 	cfg.Identity = t.federationIdentity()
 	cfg.Link = link.Config{
 		Limits: link.Limits{QueueBytes: 64 << 10}, // what waits in it is late
-		Server: t.trust.ServerTLS(issuer), Identify: peerOf, JoinTLS: t.joinTLS(), ResetKey: t.resetKey(),
+		Server: t.trust.ServerTLS(issuer), Identify: t.peerOf, JoinTLS: t.joinTLS(), ResetKey: t.resetKey(),
 		Client: func(region [16]byte) (*tls.Config, error) { return t.trust.ClientTLS(issuer, region), nil },
 	}
 	return issuer, nil
@@ -121,9 +122,9 @@ func fingerprints(der [][]byte) []string {
 }
 
 // peerOf says which server is at the other end, after the handshake verified it.
-func peerOf(state tls.ConnectionState) (link.PeerID, error) {
+func (p peerTrust) peerOf(state tls.ConnectionState) (link.PeerID, error) {
 	id, err := ca.PeerOf(state)
-	return link.PeerID{Region: id.Region, Server: id.Name}, err
+	return link.PeerID{Region: id.Region, Server: id.Name, Host: p.trust.HostOf(state.PeerCertificates, time.Now())}, err
 }
 
 // claimed says which server a certificate proves, by the roots that came with an invitation or a request to join.

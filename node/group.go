@@ -29,7 +29,7 @@ func newGroupHost(
 		Identity: e.identity, Region: e.region, Views: e.live, Federation: peers, Rollouts: runner, Log: e.log("group"),
 		Ring: keys.ring, Data: keys.data(e), Services: services,
 		Credentials: func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error) {
-			return addCredentials(id, c.Node, cfg)
+			return addCredentials(id, e.identity, c.Node, cfg)
 		},
 	})
 	rejoins := c.Federation.HostGroup && e.founds()

@@ -100,6 +100,9 @@ func (r *Region) linearized(ctx context.Context) (state.Reader, func(), error) {
 func (r *Region) backupHeader(rows state.Reader) (backup.Header, error) {
 	h, err := headerOf(rows)
 	h.Node = r.cfg.Node
+	if r.cfg.Group != nil {
+		h.Node = r.cfg.Group.ShownAs
+	}
 	return h, err
 }
 

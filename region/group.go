@@ -18,9 +18,12 @@ import (
 // GroupConfig makes a Region a group, whose replicas run in the servers of several regions. Its nodes have the names of
 // roster.InZone. They join without a token, because the transport proves their names, and the leader chooses the voters.
 type GroupConfig struct {
-	Zones roster.Zones
+	// Zones returns the current regions.
+	Zones func() roster.Zones
 	// Dial connects to a node. Its connections, and those of Config.Listener, must implement wire.Named.
 	Dial func(ctx context.Context, node, address string) (net.Conn, error)
+	// ShownAs is the name of this node in backups, with the name of its region instead of the ID.
+	ShownAs string
 	// Identity is given to the nodes that join.
 	Identity []byte
 	// Preferred returns the zone that leads while it is healthy, or "".
@@ -97,7 +100,7 @@ func (m *Members) admitToGroup(ctx context.Context, p *parts, d *draft, req *joi
 			return err
 		}
 	}
-	if err := d.Enter(req.Node, req.Address, roster.Hash(req.Claim), m.r.cfg.Group.Zones); err != nil {
+	if err := d.Enter(req.Node, req.Address, roster.Hash(req.Claim), m.r.cfg.Group.Zones()); err != nil {
 		return err
 	}
 	m.admittedAt.Store(req.Node, time.Now())
@@ -110,7 +113,7 @@ func (m *Members) nextStep(d *draft, reports roster.Reports) roster.Step {
 	if step.Action != "" || group == nil {
 		return step
 	}
-	return d.Spread(group.Zones, reports, int64(group.ReplaceAfter))
+	return d.Spread(group.Zones(), reports, int64(group.ReplaceAfter))
 }
 
 // maySpread reports whether Spread would change a group if all members that are heard were up to date. It sends no message.
@@ -120,7 +123,7 @@ func (m *Members) maySpread(list *roster.Roster, began time.Time) bool {
 		heard := m.r.hears(member.Name)
 		reports[member.Replica] = roster.Report{Answers: heard, UpToDate: heard, SilentNanos: int64(m.silence(member.Name, began))}
 	}
-	return list.Clone().Spread(m.r.cfg.Group.Zones, reports, int64(m.r.cfg.Group.ReplaceAfter)).Action != ""
+	return list.Clone().Spread(m.r.cfg.Group.Zones(), reports, int64(m.r.cfg.Group.ReplaceAfter)).Action != ""
 }
 
 // SurvivesLoss reports whether the voters of a group that this node hears would be a majority without any one region.
@@ -147,8 +150,9 @@ func (r *Region) Dispensable() bool {
 // zonesHeard counts the zones of a group in which this node hears a member.
 func (r *Region) zonesHeard() int {
 	var zones []string
+	all := r.cfg.Group.Zones().All
 	for _, name := range r.wire.Alive() {
-		if _, zone := roster.SplitZone(name); !slices.Contains(zones, zone) {
+		if _, zone := roster.SplitZone(name); slices.Contains(all, zone) && !slices.Contains(zones, zone) {
 			zones = append(zones, zone)
 		}
 	}

@@ -26,7 +26,8 @@ func TestGroup_SilenceCountsFromAdmission(t *testing.T) {
 		Region: "group", ID: [16]byte{1}, Node: "n1@a", Members: map[string]string{"n1@a": listener.Addr().String()},
 		DataDir: t.TempDir(), Listener: listener, Bootstrap: true, ElectionTimeout: time.Second,
 		Group: &GroupConfig{
-			Zones: roster.Zones{All: []string{"a", "b"}}, Preferred: func() string { return "" }, ReplaceAfter: replaceAfter,
+			Zones:     func() roster.Zones { return roster.Zones{All: []string{"a", "b"}} },
+			Preferred: func() string { return "" }, ReplaceAfter: replaceAfter,
 			Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("it has not started") },
 		},
 	})

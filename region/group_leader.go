@@ -21,7 +21,7 @@ const (
 // standing ranks a voter of a group as a leader. A region that does not reach the leader cannot write, so that comes first.
 type standing struct {
 	zones     int
-	full      bool // not the witness
+	full      bool // neither the witness nor a zone that leaves
 	preferred bool
 }
 
@@ -62,7 +62,9 @@ func (r *Region) placeLeader(ctx context.Context, p *parts) {
 }
 
 func (l *leaderPlacement) standingOf(m roster.Member, zones int) standing {
-	return standing{zones: zones, full: m.Zone() != l.r.cfg.Group.Zones.Witness, preferred: m.Zone() == l.preferred}
+	group := l.r.cfg.Group.Zones()
+	full := m.Zone() != group.Witness && slices.Contains(group.All, m.Zone())
+	return standing{zones: zones, full: full, preferred: full && m.Zone() == l.preferred}
 }
 
 func (l *leaderPlacement) step(ctx context.Context) error {
@@ -72,7 +74,7 @@ func (l *leaderPlacement) step(ctx context.Context) error {
 	}
 	own := l.standingOf(l.p.self(), l.r.zonesHeard())
 	voters := slices.DeleteFunc(l.p.folder.Roster().Voters(), func(m roster.Member) bool {
-		return m.Leaving || m.Name == l.r.cfg.Node || !l.r.hears(m.Name) || l.standingOf(m, len(group.Zones.All)).compare(own) <= 0
+		return m.Leaving || m.Name == l.r.cfg.Node || !l.r.hears(m.Name) || l.standingOf(m, len(group.Zones().All)).compare(own) <= 0
 	})
 	reports, since := l.r.members.reports(ctx, voters), l.better
 	l.better = map[uint64]time.Time{}
@@ -104,7 +106,7 @@ func (l *leaderPlacement) patience(own, theirs standing, now time.Time) time.Dur
 	switch {
 	case theirs.zones > own.zones:
 		return reachAfter
-	case !own.full && own.zones == len(l.r.cfg.Group.Zones.All) && now.Sub(l.began) > returnAfter:
+	case !own.full && own.zones == len(l.r.cfg.Group.Zones().All) && now.Sub(l.began) > returnAfter:
 		return returnAfter // the witness has been leading because the others did not reach each other
 	case !own.full || now.Sub(l.chosen) < returnAfter:
 		return 0

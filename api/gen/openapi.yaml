@@ -12126,7 +12126,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: The IDs of the member regions, including the witness.
+                    description: The IDs of the member regions, including the witness and those that are joining.
                 witness:
                     type: string
                     description: The ID of the member that has one voter and hands over leadership. Empty if there is none.
@@ -12134,6 +12134,19 @@ components:
                     type: string
                     description: Of two groups that store no namespace, a region hosts the newer one.
                     format: date-time
+                joining:
+                    type: array
+                    items:
+                        type: string
+                    description: The IDs of the members that have no voter yet. The group's leader empties it when a change of the members ends.
+                leaving:
+                    type: array
+                    items:
+                        type: string
+                    description: The IDs of the former members that may still have replicas. It is emptied together with `joining`.
+                version:
+                    type: string
+                    description: Increases with each change of this message, and with each restore of the group.
             description: |-
                 Marks a region document as that of a group: a store whose replicas run inside the servers of
                  several regions.
@@ -12150,6 +12163,9 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/GroupReplica'
+                change:
+                    type: string
+                    description: '`joining` or `leaving` while the members change, and otherwise empty.'
             description: A region that hosts replicas of the group.
         GroupReplica:
             type: object
@@ -12193,6 +12209,9 @@ components:
                 replica_error:
                     type: string
                     description: Why this server has no running replica. The members then have no replicas listed.
+                waiting:
+                    type: string
+                    description: What a change of the members is waiting for.
             description: The group as the replica of one server sees it.
         HTTPRule:
             type: object
@@ -14884,6 +14903,7 @@ components:
                     description: |-
                         With `survive: region`, the regions that store the namespace, apart from the witness.
                          Default: those of the existing group, or else the members of the tenant.
+                         For a namespace that survives already, other regions or another witness change the members of its group.
                          Limit: at most 8.
                 witness:
                     type: string
@@ -18866,6 +18886,7 @@ components:
                     description: |-
                         The regions that store the namespace, apart from the witness.
                          Default: those of the existing group, or else the members of the tenant.
+                         For a namespace that survives already, other regions or another witness change the members of its group.
                 witness:
                     type: string
                     description: A further region with one voter, which stores all data too.

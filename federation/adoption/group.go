@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"slices"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/peering"
@@ -91,13 +92,13 @@ func (a *Adopter) checkMover(caller [16]byte, call *pb.MoveCall) error {
 
 // CheckLeaving fails if a region is a group that stores a namespace of a tenant, or a member of one. Tenant 0 stands for all.
 func (a *Adopter) CheckLeaving(region [16]byte, tenant uint32) error {
-	groups := map[[16]byte]*pb.Group{a.cfg.Here.Identity.RegionID: a.cfg.Here.Identity.Group}
+	groups := map[[16]byte]*pb.Group{a.cfg.Here.Identity.RegionID: a.cfg.Peers.OwnGroup()}
 	peers, _ := a.cfg.Peers.List()
 	for _, p := range peers {
 		groups[p.ID] = p.Doc.GetGroup()
 	}
 	for id, group := range groups {
-		member := slices.Contains(group.GetMembers(), hex.EncodeToString(region[:]))
+		member := slices.Contains(peering.HostsOf(group), hex.EncodeToString(region[:]))
 		if !member && (id != region || group == nil) {
 			continue
 		}
@@ -106,13 +107,41 @@ func (a *Adopter) CheckLeaving(region [16]byte, tenant uint32) error {
 		case err != nil:
 			return err
 		case stored != "" && member:
-			return fault.New(fault.Conflict, "region %s is a member of the group that stores namespace %s, and members cannot be replaced",
-				a.cfg.Peers.Name(region), stored).WithHint(hint)
+			return a.errMember(group, region, stored)
 		case stored != "":
 			return fault.New(fault.Conflict, "%s is the group that stores namespace %s", a.cfg.Peers.Name(region), stored).WithHint(hint)
 		}
 	}
 	return nil
+}
+
+// errMember says how to take a region out of the group that stores a namespace, which is given as tenant/namespace.
+func (a *Adopter) errMember(group *pb.Group, region [16]byte, stored string) error {
+	leaving, name := hex.EncodeToString(region[:]), a.cfg.Peers.Name(region)
+	if slices.Contains(group.GetLeaving(), leaving) {
+		return fault.New(fault.Conflict, "region %s is still leaving the group that stores namespace %s", name, stored).
+			WithHint("`supercluster federation status` in a member shows what the change is waiting for")
+	}
+	var regions []string
+	witness, runIn := "", ""
+	for _, id := range group.GetMembers() {
+		member := "NEW"
+		if id != leaving {
+			other, _ := peering.ParseID(id)
+			member = a.cfg.Peers.Name(other)
+			runIn = min(cmp.Or(runIn, member), member)
+		}
+		if id == group.GetWitness() {
+			witness = " --witness " + member
+		} else {
+			regions = append(regions, member)
+		}
+	}
+	slices.Sort(regions)
+	tenant, namespace, _ := strings.Cut(stored, "/")
+	return fault.New(fault.Conflict, "region %s is a member of the group that stores namespace %s", name, stored).
+		WithHint("first replace it: in %s or another member that stays, run `supercluster namespace federate %s --tenant %s --survive region "+
+			"--regions %s%s`, where NEW is another region of the tenant", runIn, namespace, tenant, strings.Join(regions, ","), witness)
 }
 
 // CheckLinking fails if a tenant has a surviving namespace, and a region has never been its member.

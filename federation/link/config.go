@@ -18,6 +18,8 @@ import (
 type PeerID struct {
 	Region [16]byte
 	Server string
+	// Host is the region in which the server of a group runs. It is zero for other servers.
+	Host [16]byte
 }
 
 // String returns the server's name and the id of its region.

@@ -82,6 +82,20 @@ func (e *Endpoint) DropTunnels(region [16]byte) {
 	}
 }
 
+// Review closes the tunnels of the regions that are no longer allowed.
+func (t *Tunnels) Review() {
+	t.mu.Lock()
+	refused := map[[16]byte]bool{}
+	for _, end := range t.conns {
+		refused[end.Region] = false
+	}
+	t.mu.Unlock()
+	for region := range refused {
+		refused[region] = !t.allows(region)
+	}
+	t.drop(func(peer PeerID) bool { return refused[peer.Region] })
+}
+
 func (t *Tunnels) drop(matches func(PeerID) bool) {
 	t.mu.Lock()
 	var ending []*quic.Conn

@@ -45,7 +45,7 @@ type Identity struct {
 	Roots       [][]byte // certificates of the region's CA, DER
 	Fingerprint string
 	Sign        feed.Signer
-	// Group is nil for an ordinary region.
+	// Group is nil for an ordinary region. The members in the stored document replace those in it.
 	Group *pb.Group
 	// Fingerprints returns the fingerprints of certificates, for operators to compare.
 	Fingerprints func(der [][]byte) []string

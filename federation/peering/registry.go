@@ -45,6 +45,8 @@ type Config struct {
 	// Parted is called for each region that was removed from the peers or has new keys, after its
 	// certificates lost their trust. It may be nil.
 	Parted func(region [16]byte)
+	// GroupsLoaded is called after each change of the peers, if one of them is a group. It may be nil.
+	GroupsLoaded func()
 }
 
 // Registry holds the documents of this region and its peers, and the home of each name. Run loads them from the store whenever they change, so
@@ -195,6 +197,7 @@ func (g *Registry) Run(ctx context.Context) error {
 			if err := g.load(r); err != nil {
 				return err
 			}
+			g.noteGroups()
 			if last == ^uint64(0) {
 				close(g.read)
 			}

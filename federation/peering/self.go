@@ -25,7 +25,10 @@ func (g *Registry) FullDocument() *pb.Region {
 // complete sets the fields that come from this node's configuration and identity.
 func (g *Registry) complete(doc *pb.Region) {
 	id := g.here.Identity
-	doc.FeedKey, doc.CaCertificates, doc.TrustDomain, doc.Group = id.FeedKey, id.Roots, id.TrustDomain, id.Group
+	doc.FeedKey, doc.CaCertificates, doc.TrustDomain = id.FeedKey, id.Roots, id.TrustDomain
+	if doc.GetGroup() == nil || id.Group == nil { // a group changes its members in its document
+		doc.Group = id.Group
+	}
 	g.address(doc)
 }
 

@@ -55,11 +55,15 @@ func readPeer(r state.Reader, id [16]byte, alias uint32) (p *Peer, err error) {
 	return p, err
 }
 
-// keepGroup prevents a peer from becoming a group or changing its members. It could otherwise hide from the list of peers, resist
+// keepGroup prevents a peer from becoming a group or ceasing to be one. It could otherwise hide from the list of peers, resist
 // its removal, and have servers host it. A stored document without a time is not the peer's own, and may be incomplete.
 func keepGroup(imported, stored *pb.Region) {
-	if stored.GetUpdated() != nil || stored.GetGroup() != nil {
-		imported.Group, imported.Updated = stored.GetGroup(), cmp.Or(imported.GetUpdated(), stored.GetUpdated())
+	if stored.GetUpdated() == nil && stored.GetGroup() == nil {
+		return
+	}
+	imported.Updated = cmp.Or(imported.GetUpdated(), stored.GetUpdated())
+	if stored.GetGroup() == nil || imported.GetGroup().GetVersion() <= stored.GetGroup().GetVersion() {
+		imported.Group = stored.GetGroup()
 	}
 }
 

@@ -93,12 +93,17 @@ func (tb *Table) Disagreements(r state.Reader) (all []*pb.Disagreement, err erro
 	found, err := tb.disagreements(r)
 	for _, d := range found {
 		problem := fmt.Sprintf("the peer has region %s as the home, but this region has %s", tb.peers.Name(d.theirs), tb.peers.Name(d.ours))
-		if d.adoptedThere {
+		if d.adoptedThere && !tb.concernsGroup(&d) {
 			problem += "; this is an adoption: to follow it, set the same home here with --adopt"
 		}
 		all = append(all, &pb.Disagreement{Region: tb.peers.Name(d.peer.ID), About: d.about(), Problem: problem})
 	}
 	return all, err
+}
+
+// concernsGroup reports whether one of the homes is a group, or this region is one. Commands cannot choose a home then.
+func (tb *Table) concernsGroup(d *disagreement) bool {
+	return tb.peers.IsGroup(d.ours) || tb.peers.IsGroup(d.theirs) || tb.peers.OwnGroup() != nil
 }
 
 func (d *disagreement) about() string {
@@ -123,6 +128,10 @@ func (tb *Table) DisagreementProblems(r state.Reader) (all []*pb.FederationProbl
 			Summary: fmt.Sprintf("region %s has %s as the home of %s, but this region has %s, so they show different records. ", peer, theirs, d.about(), ours),
 		}
 		switch {
+		case tb.concernsGroup(&d):
+			p.Summary += "No command makes a region follow a group, or a group follow a region: they do so when they reach each other. " +
+				"If this lasts, repair the links, and repeat the last `supercluster namespace federate` in a member of the group"
+			p.Command = "supercluster federation status"
 		case d.adoptedHere:
 			p.Summary += fmt.Sprintf("Run the command in %s to follow the adoption, or remove that peer if it is permanently lost", peer)
 			p.Command = d.command(cmp.Or(d.peer.Doc.GetSetup().GetTenants()[fmt.Sprintf("%x", d.remoteTenant)], tenants[d.tenant]), ours)

@@ -46,6 +46,10 @@ func (tb *Table) RemovedHomeProblems(r state.Reader) (all []*pb.FederationProble
 	if err != nil {
 		return nil, err
 	}
+	adopter := "REGION" // a group cannot adopt
+	if len(regions) > 0 && tb.peers.OwnGroup() == nil {
+		adopter = tb.peers.Name(regions[0].ID)
+	}
 	err = state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
 		for _, p := range ns.Placements {
 			if !regions[p.Home-1].Removed {
@@ -65,7 +69,7 @@ func (tb *Table) RemovedHomeProblems(r state.Reader) (all []*pb.FederationProble
 				Code: "home-removed", Region: name,
 				Summary: fmt.Sprintf("the home of %s is region %s, which is no longer a peer, so its records cannot be written. "+
 					"Adopt them in one region, and specify that region as the home everywhere", what, name),
-				Command: fmt.Sprintf("supercluster %s --home %s --adopt%s", command, tb.peers.Name(regions[0].ID), flags),
+				Command: fmt.Sprintf("supercluster %s --home %s --adopt%s", command, adopter, flags),
 			})
 		}
 		return nil

@@ -15,7 +15,7 @@ const MaxZoneMembers = 7
 
 // Zones are the regions of a group.
 type Zones struct {
-	// All has their IDs, including that of the witness.
+	// All has their IDs, including that of the witness. Members in other zones leave when each of these has a voter.
 	All []string
 	// Witness is the zone that has one voter. It can be empty.
 	Witness string
@@ -101,12 +101,16 @@ func (r *Roster) Spread(zones Zones, reports Reports, deadNanos int64) Step {
 	for i, id := range zones.All {
 		all[i] = &zone{witness: id == zones.Witness}
 	}
+	var outside []*Member
 	for i := range r.Members {
 		m := &r.Members[i]
 		at := slices.Index(zones.All, m.Zone())
 		switch {
-		case m.Leaving || at < 0:
+		case m.Leaving:
 			changing = changing || m.Role == Voter
+			continue
+		case at < 0:
+			outside = append(outside, m)
 			continue
 		case m.Role == Joining && dead(m):
 			return leave(m)
@@ -127,6 +131,9 @@ func (r *Roster) Spread(zones Zones, reports Reports, deadNanos int64) Step {
 	}
 	if step := fill(all); step.Action != "" {
 		return step
+	}
+	if len(outside) > 0 {
+		return r.release(all, outside, reports)
 	}
 	if slices.ContainsFunc(all, func(z *zone) bool { return !z.heard }) {
 		return regainSpare(all)
@@ -158,6 +165,22 @@ func fill(all []*zone) Step {
 				return leave(z.dead[0])
 			case len(z.voters) == 0 || len(z.voters) < least && !z.witness:
 				return promote(z.ready[0])
+			}
+		}
+	}
+	return Step{}
+}
+
+// release removes a member of a former zone, once the replicas of the new zones have caught up and vote. Silent ones go first.
+func (r *Roster) release(all []*zone, outside []*Member, reports Reports) Step {
+	catchesUp := func(m Member) bool { return m.Role == Joining && !slices.Contains(outside, r.Replica(m.Replica)) }
+	if slices.ContainsFunc(all, func(z *zone) bool { return len(z.voters) == 0 }) || slices.ContainsFunc(r.Members, catchesUp) {
+		return Step{}
+	}
+	for _, upToDate := range []bool{false, true} {
+		for _, m := range outside {
+			if reports[m.Replica].UpToDate == upToDate && missing(without(r.Voters(), m.Replica), reports) == 0 {
+				return leave(m)
 			}
 		}
 	}

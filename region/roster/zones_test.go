@@ -219,3 +219,58 @@ func TestCheckSuccessor_KeepsAMajority(t *testing.T) {
 		t.Errorf("while %s is down: %v", first, err)
 	}
 }
+
+// change replaces the zones. New ones have a number of servers, and those that leave no longer join.
+func (s *spread) change(witness string, size int, zones ...string) {
+	s.t.Helper()
+	s.servers = slices.DeleteFunc(s.servers, func(name string) bool { return !slices.Contains(zones, Member{Name: name}.Zone()) })
+	for _, zone := range zones {
+		for n := 0; n < size && !slices.Contains(s.zones.All, zone); n++ {
+			s.servers = append(s.servers, InZone(fmt.Sprint("n", n+1), zone))
+		}
+	}
+	s.zones = Zones{All: zones, Witness: witness}
+	s.settle()
+}
+
+func (s *spread) outside() int {
+	return len(slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return slices.Contains(s.zones.All, m.Zone()) }))
+}
+
+func TestSpread_KeepsAFormerZoneUntilTheNewOneVotes(t *testing.T) {
+	s := newSpread(t, "c", 3, 3, 1)
+	s.down["n1@d"], s.down["n2@d"] = true, true
+	s.change("c", 2, "b", "c", "d")
+	s.expect("2+1+0", true)
+	if s.outside() != 3 {
+		t.Fatalf("the former zone has %d members", s.outside())
+	}
+	s.setZone("d", false)
+	s.expect("2+1+2", true)
+	if s.outside() != 0 {
+		t.Fatalf("the former zone has %d members", s.outside())
+	}
+}
+
+// Zones are added, removed and replaced, while any one of them is lost. No step may cost the majority.
+func TestProperty_SpreadFollowsItsZones(t *testing.T) {
+	for seed := range uint64(500) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		s := newSpread(t, "c", 1+random.IntN(4), 1+random.IntN(4), 1+random.IntN(4))
+		for round := range 5 {
+			lost := s.zones.All[random.IntN(len(s.zones.All))]
+			s.setZone(lost, random.IntN(2) == 0)
+			zones := slices.Clone(s.zones.All)
+			random.Shuffle(len(zones), func(i, j int) { zones[i], zones[j] = zones[j], zones[i] })
+			zones = zones[random.IntN(3):]
+			for want := 3 + random.IntN(2); len(zones) < want; {
+				zones = append(zones, fmt.Sprint("z", round, len(zones)))
+			}
+			s.change([]string{"", zones[0]}[random.IntN(2)], 1+random.IntN(3), zones...)
+			s.setZone(lost, false)
+			if s.outside() != 0 || !s.SurvivesLoss(s.up) {
+				t.Fatalf("seed %d: the voters are %s, and %d members are in former zones", seed, s.layout(), s.outside())
+			}
+		}
+	}
+}

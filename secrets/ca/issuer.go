@@ -2,6 +2,7 @@ package ca
 
 import (
 	"context"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -32,6 +33,9 @@ type IssuerConfig struct {
 	Identity *Identity
 	// Server is the name of this server in its region.
 	Server string
+	// Host is set if Identity is that of a group. The chain then has a second certificate for the same key, from the region
+	// in which the server runs.
+	Host *Identity
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
 	Log *slog.Logger
@@ -94,6 +98,9 @@ func (i *Issuer) untilRenewal() time.Duration {
 func (i *Issuer) renew() error {
 	now := i.cfg.Now()
 	certificate, err := i.cfg.Identity.issue(i.id, i.cfg.Server, now)
+	if err == nil && i.cfg.Host != nil {
+		err = i.cfg.Host.vouch(certificate, i.cfg.Server, now)
+	}
 	if err != nil {
 		return err
 	}
@@ -110,12 +117,33 @@ func renewAt(now, end time.Time, jitter float64) time.Time {
 
 // issue makes a key and a certificate for it, which ends no later than the root.
 func (id *Identity) issue(server *url.URL, name string, now time.Time) (*tls.Certificate, error) {
-	if err := checkTime("the CA certificate of region "+id.Name, id.Root, now); err != nil {
-		return nil, err
-	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot generate a key")
+	}
+	cert, err := id.certify(key.Public(), server, name, now)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: seal(key), Leaf: cert}, nil
+}
+
+// vouch appends a certificate of this region for the same key to a chain.
+func (id *Identity) vouch(chain *tls.Certificate, name string, now time.Time) error {
+	server, err := id.Server(name).url()
+	if err != nil {
+		return err
+	}
+	cert, err := id.certify(chain.Leaf.PublicKey, server, name, now)
+	if err == nil {
+		chain.Certificate = append(chain.Certificate, cert.Raw)
+	}
+	return err
+}
+
+func (id *Identity) certify(key crypto.PublicKey, server *url.URL, name string, now time.Time) (*x509.Certificate, error) {
+	if err := checkTime("the CA certificate of region "+id.Name, id.Root, now); err != nil {
+		return nil, err
 	}
 	end := now.Add(lifetime)
 	if end.After(id.Root.NotAfter) {
@@ -127,7 +155,7 @@ func (id *Identity) issue(server *url.URL, name string, now time.Time) (*tls.Cer
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, id.Root, key.Public(), id.signer)
+	der, err := x509.CreateCertificate(rand.Reader, template, id.Root, key, id.signer)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot issue a certificate for %s", server)
 	}
@@ -135,7 +163,7 @@ func (id *Identity) issue(server *url.URL, name string, now time.Time) (*tls.Cer
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot issue a certificate for %s", server)
 	}
-	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: seal(key), Leaf: cert}, nil
+	return cert, nil
 }
 
 // Certificate gives the certificate in use.

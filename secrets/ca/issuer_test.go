@@ -3,6 +3,7 @@ package ca
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"log/slog"
 	"strings"
 	"testing"
@@ -140,4 +141,33 @@ func TestIssuer_TheCAEnds(t *testing.T) {
 			t.Errorf("after the end: error = %v", err)
 		}
 	})
+}
+
+func TestHostOf(t *testing.T) {
+	group, _ := makeIdentity(t, "group", regionA, now)
+	host, _ := makeIdentity(t, "dc1", regionB, now)
+	chainOf := func(host *Identity) (chain []*x509.Certificate) {
+		i, err := NewIssuer(IssuerConfig{Identity: group, Host: host, Server: "n1", Now: at(now)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, der := range i.Certificate().Certificate {
+			cert, _ := x509.ParseCertificate(der)
+			chain = append(chain, cert)
+		}
+		return chain
+	}
+	hosted, alone, trust := chainOf(host), chainOf(nil), trustOf(t, group, host)
+	if id, err := trust.Verify(hosted, now); err != nil || id.Region != regionA || trust.HostOf(hosted, now) != regionB {
+		t.Errorf("the chain proves %v in %x: %v", id, trust.HostOf(hosted, now), err)
+	}
+	for what, got := range map[string][16]byte{
+		"no second certificate":      trust.HostOf(alone, now),
+		"that of another key":        trust.HostOf(append(alone, hosted[1]), now),
+		"a host that is not trusted": trustOf(t, group).HostOf(hosted, now),
+	} {
+		if got != [16]byte{} {
+			t.Errorf("%s proves the host %x", what, got)
+		}
+	}
 }

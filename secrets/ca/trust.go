@@ -1,6 +1,7 @@
 package ca
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"slices"
@@ -92,6 +93,16 @@ func (t *Trust) Verify(chain []*x509.Certificate, now time.Time) (ServerID, erro
 		return ServerID{}, fault.Wrap(fault.Unauthenticated, err, "%s: the certificate is not signed by a currently valid root of that region", id)
 	}
 	return id, nil
+}
+
+// HostOf returns the region that has certified the key of a chain a second time, as with IssuerConfig.Host. It is zero if no
+// trusted region has.
+func (t *Trust) HostOf(chain []*x509.Certificate, now time.Time) (region [16]byte) {
+	if len(chain) < 2 || !bytes.Equal(chain[0].RawSubjectPublicKeyInfo, chain[1].RawSubjectPublicKeyInfo) {
+		return region
+	}
+	host, _ := t.Verify(chain[1:], now) // zero after an error
+	return host.Region
 }
 
 // outsideItsTime says that a certificate does not hold by the clock of this server; nil: it does. Servers renew theirs every

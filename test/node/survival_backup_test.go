@@ -99,6 +99,7 @@ func TestSurvival_RestoreWithoutMajority(t *testing.T) {
 	}
 	all[0].shows("region readiness", "survival-fenced")
 	all[0].shows("region unfence --group --dry-run", "cannot be counted: dc")
+	all[0].shows("federation status --group", "next: supercluster region unfence --group --dry-run")
 	all[0].succeeds("region unfence --group --yes")
 	all[0].shows("config get c --level home", "healed")
 	all[0].succeeds("config put c new")
@@ -178,6 +179,8 @@ func TestSurvival_RestoreWithItsRegion(t *testing.T) {
 	})
 	allServe()
 
+	all[1].do("namespace create other")
+	all[1].do("namespace federate other --home dc2")
 	all[1].do("backup create --out %s", regional)
 	files, _ := filepath.Glob(filepath.Join(regional, "*"))
 	all[1].restart(func() {
@@ -187,6 +190,8 @@ func TestSurvival_RestoreWithItsRegion(t *testing.T) {
 		}
 	})
 	allServe()
+	all[1].shows("federation status", "not healed: namespace default/other is federated, but its keys")
+	all[1].omits("federation status", "not healed: namespace default/default")
 }
 
 func TestSurvival_ScheduledBackups(t *testing.T) {

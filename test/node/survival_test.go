@@ -153,7 +153,6 @@ func TestSurvival_ChecksAndTurningItOff(t *testing.T) {
 
 	all[3].do("config put c outside")
 	all[3].rejects("kv put k 1", "not a member of the group")
-	all[0].rejects("namespace federate default --survive region --regions dc1,dc2,dc4", "share that group")
 	all[1].do("kv put k 1")
 	all[0].do("namespace federate default --survive node --home dc2")
 	all[1].shows("config get c", "outside")

@@ -45,7 +45,7 @@ func (m *Members) FollowHosts(ctx context.Context, document func([16]byte) *pb.R
 	if err != nil {
 		return err
 	}
-	ids := m.Here.Identity.Group.GetMembers()
+	ids := m.Peers.OwnGroup().GetMembers()
 	all := make(hosts, len(ids))
 	for i, id := range ids {
 		if p := m.Peers.Find(idOf(id)); p != nil {

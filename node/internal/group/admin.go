@@ -38,7 +38,8 @@ func (h *Host) askLeader(ctx context.Context, call byte, req, resp proto.Message
 	if r.store.Leader() == "" {
 		return fault.New(fault.Unavailable, "the group has no leader").WithHint("see `supercluster federation status`")
 	}
-	return leading.Caller{Region: r.store, Method: noderpc.GroupAdmin, Idle: "it cannot respond"}.Ask(ctx, stepWithin, call, req, resp)
+	leader := leading.Caller{Region: r.store, Method: noderpc.GroupAdmin, Idle: "it cannot respond"}
+	return h.withNames(leader.Ask(ctx, stepWithin, call, req, resp))
 }
 
 // handleAdmin serves askLeader.
@@ -51,6 +52,7 @@ func (r *replica) handleAdmin(ctx context.Context, _ string, payload []byte) ([]
 	if err != nil {
 		return nil, err
 	}
+	status = addressToGroup(status)
 	if payload[0] == callStatus {
 		return proto.Marshal(status)
 	}

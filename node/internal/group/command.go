@@ -52,7 +52,7 @@ func (h *Host) Set(ctx context.Context, req *pb.SetSurvivalRequest, principal st
 	for began := time.Now(); ; {
 		c := command{Host: h, req: req, principal: principal, ns: registry.NamespaceOf(req.GetTenant(), req.GetNamespace())}
 		c.resp = &pb.SetSurvivalResponse{Id: id, Progress: &pb.MoveProgress{}}
-		err := c.step(ctx)
+		err := h.withNames(c.step(ctx))
 		id, c.resp.Progress.Done = c.resp.GetId(), err == nil
 		if kind := fault.KindOf(err); err != nil && ctx.Err() == nil && (kind == fault.Deadline || kind == fault.OutcomeUnknown) {
 			err = waiting("a step is slow: %v", err) // every step can be repeated
@@ -88,87 +88,15 @@ func (c *command) step(ctx context.Context) error {
 	}
 	switch {
 	case c.resp.GetId() != 0:
-		return c.await(ctx)
+		return c.awaitAll(ctx)
 	case c.req.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED:
 		return c.prefer(ctx)
 	case c.req.GetSurvive() == pb.Survive_SURVIVE_REGION:
-		return c.enable(ctx)
+		return c.enableOrReplace(ctx)
 	case len(c.req.GetRegions()) > 0 || c.req.GetWitness() != "":
 		return fault.Field("regions", "and witness apply only to survive: region")
 	}
 	return c.disable(ctx)
-}
-
-// member returns the ID of a region that shares the tenant.
-func (c *command) member(field, name string) (string, error) {
-	id, ok := peering.ParseID(name)
-	if region, named := c.cfg.Views.View().RegionNamed(name); named {
-		id, ok = region.ID, true
-	}
-	switch {
-	case name == c.name(c.self) || idText(id) == c.self:
-		return c.self, nil
-	case !ok || !slices.Contains(membersOf(c.cfg.Federation, c.space.Tenant), id):
-		return "", fault.Field(field, "region %q does not share tenant %q with this region", name, c.ns.Tenant).
-			WithHint("run `supercluster federation invite` here and `supercluster federation join` there")
-	}
-	return idText(id), nil
-}
-
-// wanted returns the sorted members of the group that the request asks for.
-func (c *command) wanted() (members []string, witness string, err error) {
-	if existing := c.chosen().GetGroup(); existing != nil && len(c.req.GetRegions()) == 0 {
-		members, witness = slices.Clone(existing.GetMembers()), existing.GetWitness()
-	} else if len(c.req.GetRegions()) == 0 {
-		members = []string{c.self}
-		for _, id := range membersOf(c.cfg.Federation, c.space.Tenant) {
-			members = append(members, idText(id))
-		}
-	}
-	for _, name := range c.req.GetRegions() {
-		id, err := c.member("regions", name)
-		if err != nil {
-			return nil, "", err
-		}
-		members = append(members, id)
-	}
-	if name := c.req.GetWitness(); name != "" {
-		if witness, err = c.member("witness", name); err != nil {
-			return nil, "", err
-		}
-		if len(c.req.GetRegions()) > 0 && slices.Contains(members, witness) {
-			return nil, "", fault.Field("witness", "region %q is also one of the regions", name)
-		}
-		members = append(members, witness)
-	}
-	slices.Sort(members)
-	return slices.Compact(members), witness, nil
-}
-
-func (c *command) checkMembers(members []string, witness string) error {
-	existing := c.chosen()
-	switch {
-	case len(members) < minRegions:
-		return fault.Field("regions", "surviving the loss of a region takes %d regions, and there are only %s", minRegions, c.names(members)).
-			WithHint("add a small third region to the tenant, and name it with --witness")
-	case len(members) > maxRegions:
-		return fault.Field("regions", "a group can have at most %d regions", maxRegions).WithHint("choose some with --regions")
-	case !slices.Contains(members, c.self):
-		return fault.Field("regions", "do not include this region").WithHint("run the command in one of the regions %s", c.names(members))
-	case existing != nil && !sameMembers(existing.GetGroup(), members, witness) && c.inUse(existing):
-		return fault.New(fault.Conflict, "this region hosts the group of the regions %s, and all its surviving namespaces share that group",
-			c.names(existing.GetGroup().GetMembers())).WithHint("omit --regions and --witness to use that group")
-	}
-	return c.checkLeader(members, witness)
-}
-
-func (h *Host) names(ids []string) string {
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = h.name(id)
-	}
-	slices.Sort(names)
-	return strings.Join(names, ", ")
 }
 
 func (c *command) enable(ctx context.Context) error {
@@ -230,7 +158,8 @@ func (c *command) checkHomes() error {
 		switch {
 		case idText(home.Region) == c.chosen().GetId():
 		case c.groupDocument(home.Region) != nil:
-			return fault.New(fault.Conflict, "namespace %q is stored in %s, a group of other regions", c.ns.Namespace, home.Name)
+			return fault.New(fault.Conflict, "namespace %q is stored in %s, a group of other regions", c.ns.Namespace, home.Name).
+				WithHint("to change its members, run the command in one that stays")
 		case home.Region != c.home.Region && idText(c.home.Region) != c.chosen().GetId():
 			return fault.New(fault.Conflict, "some prefixes of namespace %q have their home in region %s, and others in %s",
 				c.ns.Namespace, home.Name, c.home.Name).WithHint("give them one home with `supercluster namespace move`")
@@ -253,15 +182,11 @@ func (c *command) checkRegions(ctx context.Context, members []string, witness st
 		}
 		name := c.name(idText(id))
 		answers[idText(id)] = answer
-		switch err := answer.explain(err, name); {
-		case err != nil:
+		if err = answer.explain(err, name); err == nil && slices.Contains(members, idText(id)) {
+			err = c.checkHost(answer, name)
+		}
+		if err != nil {
 			return err
-		case !slices.Contains(members, idText(id)):
-		case len(answer.Refusing) > 0:
-			return fault.New(fault.Conflict, "region %s has not agreed to host the group", name).
-				WithHint("set federation.host-group: true on its servers %s, and restart them", strings.Join(answer.Refusing, ", "))
-		case answer.Hosts != "" && answer.Hosts != c.chosen().GetId():
-			return fault.New(fault.Conflict, "region %s hosts another group, and a region can host only one", name)
 		}
 	}
 	return c.chooseSource(answers, &pb.Group{Members: members, Witness: witness})

@@ -136,12 +136,12 @@ func (f folder) sync() error {
 	return errors.Join(atomicfile.Sync(string(f)), atomicfile.Sync(groups), atomicfile.Sync(filepath.Dir(groups)))
 }
 
-// removeFolders deletes the files of the groups that this region has removed from its peers.
+// removeFolders deletes the files of the groups that this region has left, or has removed from its peers.
 func (h *Host) removeFolders() {
 	entries, _ := os.ReadDir(h.cfg.Dir) // most servers have no such directory
 	for _, e := range entries {
 		err := read(h.cfg.Region, func(r state.Reader) error {
-			if _, peer, _, err := state.FindRegion(r, idOf(e.Name())); err != nil || !peer.Removed {
+			if _, peer, _, err := state.FindRegion(r, idOf(e.Name())); err != nil || !peer.Removed && !h.hasLeft(e.Name()) {
 				return err
 			}
 			defer h.recall()

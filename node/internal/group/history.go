@@ -71,7 +71,8 @@ func (h *Host) withTransport(ctx context.Context, doc *pb.Region, use func(conte
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
-	t := transport{Tunnels: h.cfg.Federation.OpenTunnels(doc.GetGroup()), host: h, history: &history{
+	tunnels := h.cfg.Federation.OpenTunnels(func() []string { return h.hostsOf(doc) })
+	t := transport{Tunnels: tunnels, host: h, history: &history{
 		number: number, folder: f.history(number), incoming: make(chan *link.Tunnel), closed: make(chan struct{}),
 		replaced: func(later int64) {
 			defer stop()
@@ -102,6 +103,7 @@ func (h *Host) withTransport(ctx context.Context, doc *pb.Region, use func(conte
 	})
 	tasks.Go(func() {
 		for lifecycle.Sleep(ctx, reviewEvery) {
+			t.Review()
 			if latest, _ := f.latestHistory(); latest > number {
 				h.cfg.Log.Warn("the group was restored; replacing the replica", "restored", time.Unix(0, latest))
 				stop()
@@ -174,7 +176,7 @@ func (t transport) compare(ctx context.Context, doc *pb.Region) {
 	defer cancel()
 	var all sync.WaitGroup
 	defer all.Wait()
-	for _, zone := range doc.GetGroup().GetMembers() {
+	for _, zone := range t.host.hostsOf(doc) {
 		for _, address := range t.host.addressesOf(zone) {
 			if address == t.host.cfg.Address {
 				continue

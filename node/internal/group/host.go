@@ -70,6 +70,8 @@ type Host struct {
 	replica atomic.Pointer[replica]
 	// remembered has the namespaces that the files of this server list as served by a group.
 	remembered atomic.Pointer[namespaceSet]
+	// recorded has the *pb.Group in the file of each group, by its ID.
+	recorded sync.Map
 	// founding serializes the creation of groups.
 	founding sync.Mutex
 	space    shortage
@@ -86,6 +88,7 @@ type Host struct {
 // New returns a Host. It starts nothing.
 func New(cfg Config) *Host {
 	h := &Host{cfg: cfg, self: idText(cfg.Identity.RegionID)}
+	h.cfg.Log = slog.New(namingHandler{cfg.Log.Handler(), h.name})
 	h.recall()
 	return h
 }
@@ -124,6 +127,7 @@ func (h *Host) Run(ctx context.Context) error {
 }
 
 func (h *Host) noteFailure(ctx context.Context, err error) {
+	err = h.withNames(err)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil && ctx.Err() == nil && (h.failure == nil || fault.KindOf(err) != fault.KindOf(h.failure)) {
@@ -132,12 +136,12 @@ func (h *Host) noteFailure(ctx context.Context, err error) {
 	h.failure = err
 }
 
-// groups lists the groups of which this region is a member.
+// groups lists the groups of which this region is a member, or which it is leaving.
 func (h *Host) groups() (all []*pb.Region) {
 	peers, _ := h.cfg.Federation.Homes().List()
 	for _, p := range peers {
-		if slices.Contains(p.Doc.GetGroup().GetMembers(), h.self) && h.joined(p.Doc.GetId(), "") {
-			all = append(all, p.Doc)
+		if doc := h.withMembers(p.Doc); slices.Contains(peering.HostsOf(doc.GetGroup()), h.self) && h.joined(doc.GetId(), "") {
+			all = append(all, doc)
 		}
 	}
 	h.mu.Lock()

@@ -87,17 +87,29 @@ func (h *Host) resume(ctx context.Context, doc *pb.Region, t transport, founds b
 		err = h.run(ctx, doc, t, created, founds && len(all) == 0 && t.history.number == 0)
 	}
 	if ctx.Err() == nil && !founds && (fault.Is(err, fault.Corrupt) || fault.Is(err, fault.Conflict)) {
+		if h.leaves(doc) {
+			return errLeaving
+		}
 		h.cfg.Log.Warn("the replica of the group cannot continue; joining again", "reason", err)
 		return os.Mkdir(f.replicaDir(successor(created)), 0o700)
 	}
 	return err
 }
 
+var errLeaving = fault.New(fault.Unavailable, "this region is leaving the group")
+
+func (h *Host) leaves(doc *pb.Region) bool {
+	return !slices.Contains(h.latestMembers(doc).GetMembers(), h.self)
+}
+
 // join asks the servers of the member regions to admit a new replica, beginning with those of this region.
 func (h *Host) join(ctx context.Context, doc *pb.Region, t transport, dir string) (err error) {
 	f := h.folderOf(doc.GetId())
 	cfg := h.storeConfig(doc, t, dir)
-	others := slices.DeleteFunc(slices.Clone(doc.GetGroup().GetMembers()), func(zone string) bool { return zone == h.self })
+	if h.leaves(doc) {
+		return errLeaving
+	}
+	others := slices.DeleteFunc(h.hostsOf(doc), func(zone string) bool { return zone == h.self })
 	err = fault.New(fault.Unavailable, "no other server of the group is known")
 	for _, zone := range append([]string{h.self}, others...) {
 		for _, address := range h.addressesOf(zone) {
@@ -130,8 +142,11 @@ func (h *Host) run(ctx context.Context, doc *pb.Region, t transport, created int
 	watching.Go(func() {
 		defer stop()
 		var written namespaceSet
+		judges := false
 		for lifecycle.Sleep(ctx, reviewEvery) && h.chosen().GetId() == doc.GetId() {
 			written = h.remember(doc.GetId(), r, written)
+			h.recordMembers(r)
+			judges = r.offerJudging(judges)
 			// After a restore or a rollback of the machine, the replica may have forgotten votes and entries.
 			fence := h.fence()
 			if fence.Fence == record.FenceClone || fence.FencedAt > created && h.renew(ctx, doc, t, created) {

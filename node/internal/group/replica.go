@@ -63,6 +63,7 @@ type replica struct {
 	// engines is set before api.
 	engines *vaultengines.Engines
 
+	stored   atomic.Pointer[storedMembers]
 	settings atomic.Pointer[settings]
 	// loading serializes the updates of settings.
 	loading sync.Mutex
@@ -74,8 +75,8 @@ func (h *Host) storeConfig(doc *pb.Region, t transport, dir string) region.Confi
 		Region: doc.GetName(), ID: idOf(doc.GetId()), Node: name, Members: map[string]string{name: h.cfg.Address}, DataDir: dir,
 		Listener: t, Federation: h.cfg.Address, Etcd: h.cfg.Etcd, Replica: h.cfg.NeverVotes, ElectionTimeout: electionTimeout,
 		Group: &region.GroupConfig{
-			Zones: roster.Zones{All: doc.GetGroup().GetMembers(), Witness: doc.GetGroup().GetWitness()}, Dial: t.dial,
-			ReplaceAfter: replaceAfter, ReturnAfter: returnAfter, StepsOut: h.space.stepsOut,
+			Dial: t.dial, ReplaceAfter: replaceAfter, ReturnAfter: returnAfter, StepsOut: h.space.stepsOut,
+			ShownAs: roster.InZone(h.cfg.Node, h.name(h.self)),
 		},
 		Log: h.cfg.Log,
 	}
@@ -102,6 +103,7 @@ func (h *Host) newReplica(doc *pb.Region, t transport, dir string, bootstrap boo
 	r := &replica{host: h, doc: doc, history: t.history.number}
 	cfg := h.storeConfig(doc, t, dir)
 	cfg.Bootstrap, cfg.Group.Preferred = bootstrap, func() string { return r.current().preferred }
+	cfg.Group.Zones = r.zones
 	if cfg.Group.Identity, err = h.folderOf(doc.GetId()).packIdentity(); err != nil {
 		return nil, err
 	}
@@ -150,7 +152,7 @@ func (r *replica) federate(id *ca.Identity, node string) (*ca.Issuer, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Identity.Group = r.members()
+	cfg.Identity.Group = r.doc.GetGroup()
 	f, err := federation.New(cfg)
 	if err != nil {
 		return nil, err

@@ -141,6 +141,9 @@ func (r *replica) raise(ctx context.Context) error {
 	if err := api.Keys().CheckRecoveryBegun(); err != nil {
 		return err
 	}
+	if err := r.keepMembers(ctx); err != nil {
+		return err
+	}
 	revision := min(max(r.store.Freshness().Positions.Data+restoreGap, uint64(r.history/1000)), record.MaxRevision)
 	ops := []record.Op{{Type: record.OpAdvance, Advance: &record.Advance{Revision: revision, Writer: writer("restore")}}}
 	for ns := range all.namespaces {

@@ -3,12 +3,14 @@ package group
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/region"
 	"supercluster/region/roster"
 	"supercluster/registry"
 	"supercluster/xds/rollouts"
@@ -20,19 +22,34 @@ const (
 	withdrawAfter = 15 * time.Second
 )
 
-// judge returns a replica in the member whose proxies try the candidates of rollouts, or "". That is the preferred member, and
-// while none of its replicas responds, the one that leads.
+// judge returns a replica in the member whose proxies try the candidates of rollouts, or "". That is the preferred member. While
+// it does not respond or has no majority of its own, it is the one that leads, or else any other.
 func (r *replica) judge() string {
 	_, leads := roster.SplitZone(r.store.Leader())
-	alive := r.store.Alive()
-	for _, member := range []string{r.current().preferred, leads} {
-		for _, node := range alive {
-			if _, zone := roster.SplitZone(node); zone == member && zone != r.members().GetWitness() {
+	g, able := r.members(), r.store.Working()
+	if !r.host.canJudge() {
+		able = slices.DeleteFunc(able, func(node string) bool { return node == roster.InZone(r.host.cfg.Node, r.host.self) })
+	}
+	for _, member := range append([]string{r.current().preferred, leads}, g.GetMembers()...) {
+		for _, node := range able {
+			if _, zone := roster.SplitZone(node); zone == member && zone != g.GetWitness() && slices.Contains(g.GetMembers(), zone) {
 				return node
 			}
 		}
 	}
 	return ""
+}
+
+// canJudge reports whether this server's region can store copies of rollouts. An election does not count as an outage.
+func (h *Host) canJudge() bool { return h.cfg.Region.Leaderless() < region.OutageAfter }
+
+// offerJudging tells the other replicas the result of canJudge if it differs from what they were told, and returns it.
+func (r *replica) offerJudging(told bool) bool {
+	able := r.host.canJudge()
+	if able != told {
+		r.store.SetWorking(able)
+	}
+	return able
 }
 
 // Rollouts returns the store and the view in which this region decides on the rollouts that it has copied.

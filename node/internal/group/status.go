@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/peering"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"
@@ -19,8 +20,14 @@ func (h *Host) Status() *pb.GroupStatus {
 		return nil
 	}
 	out, byID := &pb.GroupStatus{Name: doc.GetName(), Id: doc.GetId()}, map[string]*pb.GroupMember{}
-	for _, id := range doc.GetGroup().GetMembers() {
-		byID[id] = &pb.GroupMember{Region: h.name(id), RegionId: id, Witness: id == doc.GetGroup().GetWitness()}
+	g := doc.GetGroup()
+	for _, id := range peering.HostsOf(g) {
+		byID[id] = &pb.GroupMember{Region: h.name(id), RegionId: id, Witness: id == g.GetWitness()}
+		if slices.Contains(g.GetJoining(), id) {
+			byID[id].Change = string(roster.Joining)
+		} else if slices.Contains(g.GetLeaving(), id) {
+			byID[id].Change = string(roster.Leaving)
+		}
 		out.Members = append(out.Members, byID[id])
 	}
 	slices.SortFunc(out.Members, func(a, b *pb.GroupMember) int { return cmp.Compare(a.GetRegion(), b.GetRegion()) })
@@ -37,6 +44,7 @@ func (h *Host) Status() *pb.GroupStatus {
 		}
 	}
 	all := r.current()
+	out.Waiting = r.pending(g)
 	out.Available = out.GetReplicaError() == "" && r.store.Leaderless() == 0
 	out.SurvivesLoss, out.Preferred = out.GetAvailable() && r.store.SurvivesLoss(), byID[all.preferred].GetRegion()
 	for ns, s := range all.namespaces {
@@ -82,6 +90,9 @@ func (h *Host) Problems() (all []*pb.FederationProblem) {
 	}
 	if r := h.replica.Load(); r != nil && status.GetAvailable() && registry.HoldsKeys(r.members(), h.self) && r.ring.LocksData() {
 		add("survival-sealed", "", "this server cannot decrypt the secrets of the surviving namespaces: %s", errLostRoot.Text())
+	}
+	if status.GetWaiting() != "" {
+		add("survival-waiting", "", "the members of the group are changing: %s", status.GetWaiting())
 	}
 	for _, ns := range status.GetNamespaces() {
 		if ns.GetWaiting() != "" {

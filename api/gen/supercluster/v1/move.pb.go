@@ -96,6 +96,7 @@ type SetSurvivalRequest struct {
 	Home string `protobuf:"bytes,4,opt,name=home,proto3" json:"home,omitempty"`
 	// The regions that store the namespace, apart from the witness.
 	// Default: those of the existing group, or else the members of the tenant.
+	// For a namespace that survives already, other regions or another witness change the members of its group.
 	Regions []string `protobuf:"bytes,5,rep,name=regions,proto3" json:"regions,omitempty"`
 	// A further region with one voter, which stores all data too.
 	Witness string `protobuf:"bytes,6,opt,name=witness,proto3" json:"witness,omitempty"`

@@ -803,6 +803,7 @@ type Namespace struct {
 	Survive Survive `protobuf:"varint,6,opt,name=survive,proto3,enum=supercluster.v1.Survive" json:"survive,omitempty"`
 	// With `survive: region`, the regions that store the namespace, apart from the witness.
 	// Default: those of the existing group, or else the members of the tenant.
+	// For a namespace that survives already, other regions or another witness change the members of its group.
 	// Limit: at most 8.
 	Regions []string `protobuf:"bytes,7,rep,name=regions,proto3" json:"regions,omitempty"`
 	// With `survive: region`, a further region with one voter, which stores all data too.

@@ -82,12 +82,18 @@ func (Survive) EnumDescriptor() ([]byte, []int) {
 // several regions.
 type Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The IDs of the member regions, including the witness.
+	// The IDs of the member regions, including the witness and those that are joining.
 	Members []string `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
 	// The ID of the member that has one voter and hands over leadership. Empty if there is none.
 	Witness string `protobuf:"bytes,2,opt,name=witness,proto3" json:"witness,omitempty"`
 	// Of two groups that store no namespace, a region hosts the newer one.
-	Created       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=created,proto3" json:"created,omitempty"`
+	Created *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=created,proto3" json:"created,omitempty"`
+	// The IDs of the members that have no voter yet. The group's leader empties it when a change of the members ends.
+	Joining []string `protobuf:"bytes,4,rep,name=joining,proto3" json:"joining,omitempty"`
+	// The IDs of the former members that may still have replicas. It is emptied together with `joining`.
+	Leaving []string `protobuf:"bytes,5,rep,name=leaving,proto3" json:"leaving,omitempty"`
+	// Increases with each change of this message, and with each restore of the group.
+	Version       uint64 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -143,6 +149,27 @@ func (x *Group) GetCreated() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Group) GetJoining() []string {
+	if x != nil {
+		return x.Joining
+	}
+	return nil
+}
+
+func (x *Group) GetLeaving() []string {
+	if x != nil {
+		return x.Leaving
+	}
+	return nil
+}
+
+func (x *Group) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 // The group as the replica of one server sees it.
 type GroupStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -158,7 +185,9 @@ type GroupStatus struct {
 	SurvivesLoss bool                  `protobuf:"varint,6,opt,name=survives_loss,json=survivesLoss,proto3" json:"survives_loss,omitempty"`
 	Namespaces   []*SurvivingNamespace `protobuf:"bytes,7,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
 	// Why this server has no running replica. The members then have no replicas listed.
-	ReplicaError  string `protobuf:"bytes,8,opt,name=replica_error,json=replicaError,proto3" json:"replica_error,omitempty"`
+	ReplicaError string `protobuf:"bytes,8,opt,name=replica_error,json=replicaError,proto3" json:"replica_error,omitempty"`
+	// What a change of the members is waiting for.
+	Waiting       string `protobuf:"bytes,9,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -249,13 +278,22 @@ func (x *GroupStatus) GetReplicaError() string {
 	return ""
 }
 
+func (x *GroupStatus) GetWaiting() string {
+	if x != nil {
+		return x.Waiting
+	}
+	return ""
+}
+
 // A region that hosts replicas of the group.
 type GroupMember struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
-	RegionId      string                 `protobuf:"bytes,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	Witness       bool                   `protobuf:"varint,3,opt,name=witness,proto3" json:"witness,omitempty"`
-	Replicas      []*GroupReplica        `protobuf:"bytes,4,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Region   string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	RegionId string                 `protobuf:"bytes,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
+	Witness  bool                   `protobuf:"varint,3,opt,name=witness,proto3" json:"witness,omitempty"`
+	Replicas []*GroupReplica        `protobuf:"bytes,4,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	// `joining` or `leaving` while the members change, and otherwise empty.
+	Change        string `protobuf:"bytes,5,opt,name=change,proto3" json:"change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -316,6 +354,13 @@ func (x *GroupMember) GetReplicas() []*GroupReplica {
 		return x.Replicas
 	}
 	return nil
+}
+
+func (x *GroupMember) GetChange() string {
+	if x != nil {
+		return x.Change
+	}
+	return ""
 }
 
 // The replica of the group in one server.
@@ -464,11 +509,14 @@ var File_supercluster_v1_survival_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_survival_proto_rawDesc = "" +
 	"\n" +
-	"\x1esupercluster/v1/survival.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x98\x01\n" +
+	"\x1esupercluster/v1/survival.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe6\x01\n" +
 	"\x05Group\x126\n" +
 	"\amembers\x18\x01 \x03(\tB\x1c\xbaH\x19\x92\x01\x16\x10\b\"\x12r\x102\x0e^[0-9a-f]{32}$R\amembers\x12!\n" +
 	"\awitness\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18 R\awitness\x124\n" +
-	"\acreated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\"\xb4\x02\n" +
+	"\acreated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12\x18\n" +
+	"\ajoining\x18\x04 \x03(\tR\ajoining\x12\x18\n" +
+	"\aleaving\x18\x05 \x03(\tR\aleaving\x12\x18\n" +
+	"\aversion\x18\x06 \x01(\x04R\aversion\"\xce\x02\n" +
 	"\vGroupStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x126\n" +
@@ -479,12 +527,14 @@ const file_supercluster_v1_survival_proto_rawDesc = "" +
 	"\n" +
 	"namespaces\x18\a \x03(\v2#.supercluster.v1.SurvivingNamespaceR\n" +
 	"namespaces\x12#\n" +
-	"\rreplica_error\x18\b \x01(\tR\freplicaError\"\x97\x01\n" +
+	"\rreplica_error\x18\b \x01(\tR\freplicaError\x12\x18\n" +
+	"\awaiting\x18\t \x01(\tR\awaiting\"\xaf\x01\n" +
 	"\vGroupMember\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\tR\bregionId\x12\x18\n" +
 	"\awitness\x18\x03 \x01(\bR\awitness\x129\n" +
-	"\breplicas\x18\x04 \x03(\v2\x1d.supercluster.v1.GroupReplicaR\breplicas\"d\n" +
+	"\breplicas\x18\x04 \x03(\v2\x1d.supercluster.v1.GroupReplicaR\breplicas\x12\x16\n" +
+	"\x06change\x18\x05 \x01(\tR\x06change\"d\n" +
 	"\fGroupReplica\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x14\n" +

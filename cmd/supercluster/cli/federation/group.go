@@ -41,6 +41,9 @@ func describeGroup(g *pb.GroupStatus, add func(heading, text string)) {
 		} else if m.GetRegion() == g.GetPreferred() {
 			heading += " (home)"
 		}
+		if m.GetChange() != "" {
+			heading += " (" + m.GetChange() + ")"
+		}
 		add(heading, replicasText(m.GetReplicas()))
 	}
 	var names []string

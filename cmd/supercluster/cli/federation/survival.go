@@ -21,7 +21,10 @@ The loss of one region then loses no write and needs no command, and keys, locks
 of them. Existing data moves along while it is in use, but leases must end first.
 Each write takes a round trip between regions. Run the command once, in one of those regions; --home leads while it is
 healthy. Their servers need federation.host-group: true. If the command is interrupted, run it again. --survive node
-moves the namespace back to --home.`
+moves the namespace back to --home.
+
+For a namespace that survives already, other --regions or another --witness change the members of the group, and so those of
+all its namespaces. The regions that leave need not respond.`
 
 // survivalFlags are the flags of `namespace federate` that change what a namespace survives.
 type survivalFlags struct {
