@@ -239,3 +239,46 @@ func TestSurvival_SharedAccessConvergesUnderWrites(t *testing.T) {
 		})
 	}
 }
+
+func TestSurvival_SharedAccessOutlivesAFormerMember(t *testing.T) {
+	for _, how := range []string{"lost", "retired"} {
+		t.Run(how, func(t *testing.T) {
+			d, all := startAccessRegions(t, 4)
+			dc1, dc2, dc4 := all[0], all[1], all[3]
+			dc1.succeeds(enableSurvival)
+			dc1.awaitGroup()
+			kept, banned := dc1.share("kept", "dc2,dc4"), dc1.share("banned", "dc2,dc4")
+			dc1.apply("{kind: binding, name: ci, regions: [dc2, dc4], roles: [reader], subjects: [{token: kept}]}")
+			dc4.succeeds("config list" + kept)
+			stop := useAll(t, []meshRegion{dc2, dc4}, kept)
+			if how == "lost" {
+				importOK(0, d.Kill("dc1"))
+				dc2.succeeds("kv put elected yes")
+				dc2.do("token revoke banned@dc1")
+			}
+			dc2.do(changeMembers + "--regions dc2,dc4 --witness dc3")
+			if how == "retired" {
+				dc1.awaitLeft()
+				dc1.do("token revoke banned")
+			}
+			dc2.shows("whoami"+banned, tokenRejected)
+			dc4.shows("whoami"+banned, tokenRejected)
+			if how == "lost" {
+				dc2.succeeds("region adopt dc1 --yes")
+				dc4.shows("rbac shared -o yaml", "home: dc2")
+				importOK(0, dc1.Start(t.Context()))
+				dc1.shows("whoami"+banned, tokenRejected)
+			} else {
+				dc1.succeeds("region retire dc1 --to dc2 --force --yes")
+			}
+			dc4.shows("get bindings", "ci@dc1")
+			stop()
+			dc4.rejects("whoami"+banned, tokenRejected)
+			wait.For(t, time.Minute, "the adopted token in the group", func() bool {
+				return dc4.Running().Live.View().Policy().InGroup(dc4.Running().Live.View().Policy().ImportedTokens(1, "kept@dc1")[0])
+			})
+			dc4.do("token revoke kept@dc1")
+			dc2.shows("whoami"+kept, tokenRejected)
+		})
+	}
+}
