@@ -121,6 +121,11 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.adopter.AnswerSecrets(ctx, peer, payload, f.linkedTenant)
 	case rpc.AccessHandover:
 		return f.adopter.AnswerAccess(ctx, peer, payload, f.linkedTenant)
+	case rpc.DataHandover:
+		if err := f.rejectWhileHealing(); err != nil {
+			return nil, err
+		}
+		return f.adopter.AnswerData(ctx, peer, payload, f.linkedTenant)
 	case rpc.Move:
 		return f.adopter.Answer(ctx, peer, payload)
 	case rpc.Leave:

@@ -63,6 +63,8 @@ type Config struct {
 	Socket net.PacketConn
 	// Host is set for a group, which uses the port of its host instead of Socket.
 	Host *Federation
+	// Data returns what moves the regional data in a retirement. It may be nil.
+	Data func() adoption.Data
 	// Survival answers the question of a tenant's member about a namespace that survives its region. It may be nil.
 	Survival func(ctx context.Context, from [16]byte, tenant uint32, question []byte) ([]byte, error)
 	// GroupStatus describes the group that this region hosts. It may be nil, and so may its result.

@@ -25,7 +25,7 @@ func (f *Federation) newAdopter() *adoption.Adopter {
 		Ask: func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error) {
 			return f.uplinks.Ask(ctx, region, method, payload)
 		},
-		Rejects: f.rejects, TenantOperator: f.TenantOperator, TookOver: func() { f.gate.TookOver() },
+		Data: f.cfg.Data, Rejects: f.rejects, TenantOperator: f.TenantOperator, TookOver: func() { f.gate.TookOver() },
 	})
 }
 

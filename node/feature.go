@@ -12,6 +12,7 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/drain"
 	"supercluster/node/internal/group"
+	"supercluster/node/internal/retirement"
 	"supercluster/node/internal/sharedaccess"
 	"supercluster/region"
 	"supercluster/registry/live"
@@ -72,6 +73,7 @@ type late struct {
 	sharing    *sharedaccess.Sender
 	replicas   *replica.Runner
 	group      *group.Host
+	mover      *retirement.Mover
 }
 
 // Reach returns the measured paths to the other regions, or nil without federation.

@@ -83,6 +83,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		newRemovalWatch(peers),
 		sharedAccess,
 		secretReplication,
+		newRetirement(e, peers, keys, later),
 		newSystemdStatus(e),
 	}
 	return features, &devmode.Node{

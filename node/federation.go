@@ -56,6 +56,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 			return later.replicas
 		},
 		Access:   func() adoption.Access { return later.sharing },
+		Data:     func() adoption.Data { return later.mover },
 		Operator: func(c *federation.ForwardedCall) bool { return e.mayAdopt(later.federation, c) },
 		Log:      e.log("federation"), Meter: e.meter("federation"),
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"iter"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -53,6 +54,8 @@ type Config struct {
 	Secrets func() Secrets
 	// Access may be nil.
 	Access func() Access
+	// Data may be nil.
+	Data func() Data
 	// Proxies lists the proxies that are connected to this region. It may be nil.
 	Proxies func(context.Context) iter.Seq[*pb.Proxy]
 	// TookOver, which may be nil, is called when a takeover has finished.
@@ -82,6 +85,8 @@ type Adopter struct {
 	following atomic.Uint32
 	// retiring is the last move that a retirement has begun.
 	retiring atomic.Pointer[MoveOrder]
+	// retirement is held during a call of Retire that is no dry run.
+	retirement sync.Mutex
 }
 
 type placementID struct {

@@ -174,8 +174,8 @@ func (a *Adopter) storedIn(group [16]byte, tenant uint32) (name string, err erro
 			return nil
 		}
 		stored := s.id(s.Home("").Home) == group
-		err := state.EachHold(s.rows, func(tenant, namespace uint32, _ uint64) error {
-			stored = stored || heard && s.Space == Space{tenant, namespace}
+		err := state.EachHold(s.rows, func(tenant, namespace uint32, epoch uint64) error {
+			stored = stored || heard && epoch != RetirementHold && s.Space == Space{tenant, namespace}
 			return nil
 		})
 		if err != nil || !stored {

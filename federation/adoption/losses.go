@@ -24,7 +24,8 @@ type Inventory interface {
 const (
 	// kindTransitKey is the kind of transit keys in Inventory.APIState.
 	kindTransitKey = "transit-key"
-	transitLoss    = "no other region can decrypt the ciphertexts of the transit keys, so encrypt that data again elsewhere"
+	transitLoss    = "no other region can decrypt the ciphertexts of the transit keys, " +
+		"so use --move-data, or encrypt that data again elsewhere"
 )
 
 // expendable are the kinds whose records have no use without their region. Instances matter through their services.
@@ -61,14 +62,17 @@ func (a *Adopter) checkRemaining(o RegionOrder, progress *pb.MoveProgress) error
 		progress.Warnings = append(progress.Warnings, transitLoss)
 		hint = transitLoss + "; "
 	}
+	if len(keys) > 0 && hint == "" && !o.MoveData {
+		hint = "--move-data moves keys and secrets; otherwise "
+	}
 	progress.RequiresForce = len(lost) > 0 && !o.Force
 	if !progress.GetRequiresForce() || o.DryRun {
 		return nil
 	}
 	if len(keys) == len(lost) {
 		return fault.New(fault.Conflict, "keys or secrets exist only in region %s (%s)", a.self(), strings.Join(keys[:min(len(keys), 5)], ", ")).
-			WithHint("add the new home to the regions of the secrets, or back up what you need and use --force; "+
-				"--dry-run lists all of them (%s)", firstFew(lost, len(lost), "; "))
+			WithHint("%sadd the new home to the regions of the secrets, or back up what you need and use --force; "+
+				"--dry-run lists all of them (%s)", hint, firstFew(lost, len(lost), "; "))
 	}
 	return fault.New(fault.Conflict, "services or records exist only in region %s (%s)", a.self(), firstFew(lost, len(lost), "; ")).
 		WithHint("%srun the services elsewhere, and add the new home to the regions of secrets and certificates, "+

@@ -38,6 +38,10 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 	if err := cmp.Or(a.CheckLeaving(retiring, 0), a.checkNoGroup(o.Region)); err != nil {
 		return nil, err
 	}
+	return a.withData(ctx, o, func() (*pb.MoveProgress, error) { return a.retire(ctx, o) })
+}
+
+func (a *Adopter) retire(ctx context.Context, o RegionOrder) (*pb.MoveProgress, error) {
 	var remaining []*pb.RecordCount
 	counted := -1
 	return a.repeat(ctx, func(progress *pb.MoveProgress) error {
@@ -63,6 +67,9 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 		if err := cmp.Or(err, a.checkRemaining(o, progress)); err != nil {
 			return err
 		}
+		if err := a.moveData(o, false, progress); err != nil {
+			return err
+		}
 		if err := a.handOverAccess(ctx, o, true, progress); err != nil {
 			return err
 		}
@@ -76,6 +83,9 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 			return err
 		}
 		if err := a.askToLeave(ctx, leaveCheck, o.Principal); err != nil {
+			return err
+		}
+		if err := a.moveData(o, true, progress); err != nil {
 			return err
 		}
 		return a.askToLeave(ctx, leaveRemove, o.Principal)
@@ -225,7 +235,12 @@ func (a *Adopter) countRecords(kinds []record.Kind, selected func(rec *record.Re
 			return state.EachHead(r, record.Range{Tenant: uint32(tenant.Attributes.Flags), Kind: record.KindNamespace}, func(ns *record.Record) error {
 				in := Space{ns.Key.Tenant, uint32(ns.Attributes.Flags)}
 				_, federated, err := state.ReadFederated(r, in.Tenant, in.Namespace)
+				survives, failed := a.inGroup(r, in)
+				err = cmp.Or(err, failed)
 				for i := 0; err == nil && i < len(kinds); i++ {
+					if survives && kinds[i].Row().Holding == record.Routed {
+						continue
+					}
 					n := &pb.RecordCount{Tenant: tenant.Key.Name, Namespace: ns.Key.Name, Kind: kinds[i].Name()}
 					err = state.EachRecord(r, in.records(kinds[i], kinds[i].Row().Scope, ""), 0, func(rec *record.Record) bool {
 						if selected(rec, federated) {

@@ -175,6 +175,9 @@ func hasRestorable(status *pb.SecretStatus) bool {
 
 // leavesBehind reports whether a record, or a part of it, has no home after the retirement.
 func (p *secretPlan) leavesBehind(rec *record.Record, federated bool) bool {
+	if p.MoveData && p.cfg.Data().Moves(rec) {
+		return false
+	}
 	if rec.Key.Kind != record.KindSecret {
 		return existsOnlyHere(rec, federated)
 	}

@@ -23,6 +23,8 @@ type RegionOrder struct {
 	Region        [16]byte
 	Principal     string
 	Force, DryRun bool
+	// MoveData makes Retire also move the regional data.
+	MoveData bool
 	// Inventory is only used by Retire. If it is nil, services are not checked, and nothing is named.
 	Inventory Inventory
 }

@@ -47,6 +47,8 @@ const (
 
 	Survival Method = 40 // check, hold or report on a namespace that a group stores
 	Rejoin   Method = 41 // return its signed list of peers to a region that may have lost its data
+
+	DataHandover Method = 48 // check or store the regional data of the caller, which retires
 )
 
 // Message types on a stream of calls.

@@ -27,24 +27,28 @@ func notAdopted(region string) string {
 	return fmt.Sprintf("the state of the Vault, Consul and etcd APIs of region %s does not arrive: Vault's mounts, transit keys, "+
 		"database roles and leases, policies, login methods, roles and tokens; Consul's keys, tokens, policies, roles and queries; "+
 		"etcd's keys, users and roles. Enable a mount here to serve its adopted secrets. "+
-		"Only that region or its backup can decrypt the ciphertexts of its transit keys", region)
+		"Only that region or its backup can decrypt the ciphertexts of its transit keys. "+
+		"`supercluster namespace federate NAME --survive region` keeps all of this through the next loss", region)
 }
 
-// APIState counts the state of the Vault, Consul and etcd APIs, which never leaves its region. Transit keys come first.
+// APIState counts the state of the Vault, Consul and etcd APIs, that ends with the region. Transit keys come first.
 func (i *inventory) APIState(ctx context.Context) ([]*pb.RecordCount, error) {
 	var keys, others []*pb.RecordCount
 	for tenant := range i.view.Tenants() {
 		for ns := range i.view.Namespaces(tenant.GetName()) {
 			t := &tally{in: registry.NamespaceOf(tenant.GetName(), ns.GetName())}
 			t.mayName = i.caller.Allows(core.On(access.VerbList, record.KindToken, t.in.Tenant, t.in.Namespace, ""))
-			space, err := i.engines.Local(ctx, t.in)
-			if err == nil {
-				err = space.Inventory(ctx, t.add)
+			if !i.movesData {
+				space, err := i.engines.Local(ctx, t.in)
+				if err == nil {
+					err = space.Inventory(ctx, t.add)
+				}
+				if err != nil {
+					return nil, err
+				}
+				t.addLogins(i.view)
 			}
-			if err != nil {
-				return nil, err
-			}
-			t.addLogins(i.view)
+			t.addTokens(i.view, i.movesData)
 			for _, n := range t.counts {
 				if n.GetKind() == vaultengines.KindTransitKey {
 					keys = append(keys, n)
@@ -101,10 +105,16 @@ func (t *tally) addLogins(v *registry.View) {
 			t.add("vault-login-role", role)
 		}
 	}
+}
+
+// addTokens counts the valid tokens. Those that inherit the roles of their parents never move.
+func (t *tally) addTokens(v *registry.View, movesData bool) {
+	tenant, namespace, _ := v.NamespaceIDs(t.in.Tenant, t.in.Namespace)
+	vault, consul := rbac.RealmName(tenant, namespace, logins.Vault), rbac.RealmName(tenant, namespace, logins.Consul)
 	now := time.Now()
 	for _, realm := range []struct{ kind, prefix string }{{"vault-token", vault}, {"consul-token", consul}} {
 		for token := range v.Policy().Granted(realm.prefix) {
-			if !logins.Ended(v, token, now) {
+			if !logins.Ended(v, token, now) && (!movesData || token.IsRegional()) {
 				t.add(realm.kind, "")
 			}
 		}

@@ -17,10 +17,13 @@ type inventory struct {
 	engines    *vaultengines.Engines
 	caller     *access.Principal
 	dependents []*pb.RecordCount
+	// movesData is set if the state of the compatible APIs moves too.
+	movesData bool
 }
 
-func newInventory(v *registry.View, engines *vaultengines.Engines, caller *access.Principal) *inventory {
-	return &inventory{v, engines, caller, readiness.Dependents(v, func(ref registry.Ref) bool { return caller.Allows(core.ListOne(ref)) })}
+func newInventory(v *registry.View, engines *vaultengines.Engines, caller *access.Principal, movesData bool) *inventory {
+	dependents := readiness.Dependents(v, func(ref registry.Ref) bool { return caller.Allows(core.ListOne(ref)) })
+	return &inventory{v, engines, caller, dependents, movesData}
 }
 
 func (i *inventory) Dependents() []*pb.RecordCount { return i.dependents }

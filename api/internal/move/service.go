@@ -161,14 +161,18 @@ func (s *Service) RetireRegion(ctx context.Context, req *pb.RetireRegionRequest)
 	if err != nil {
 		return nil, err
 	}
-	o := adoption.RegionOrder{Principal: c.Principal.Name, Force: req.GetForce(), DryRun: req.GetDryRun()}
+	o := adoption.RegionOrder{Principal: c.Principal.Name, Force: req.GetForce(), DryRun: req.GetDryRun(), MoveData: req.GetMoveData()}
 	if o.Region, err = s.Region(ctx, "to", req.GetTo()); err != nil {
 		return nil, err
+	}
+	if o.MoveData && !c.Principal.Administers(access.AllTenants) { // the data of every tenant leaves, including its secrets
+		return nil, fault.New(fault.Denied, "permission denied for %q: moving the data of a region requires the role admin for all tenants",
+			c.Principal.Name)
 	}
 	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err
 	}
-	o.Inventory = newInventory(s.Views.View(), s.Engines, &c.Principal)
+	o.Inventory = newInventory(s.Views.View(), s.Engines, &c.Principal, o.MoveData)
 	resp.Progress, err = s.Adopter.Retire(ctx, retiring, o)
 	hideNames(c, resp.GetProgress())
 	return resp, err

@@ -158,8 +158,11 @@ func (w *Writer) Flush(ctx context.Context) error {
 	op := record.Op{Type: record.OpTransfer, Txn: &txn, Transfer: x}
 	w.txn, w.moved, w.bytes = record.Txn{}, nil, 0
 	result, err := s.Region.Propose(ctx, op)
-	if err != nil || result.Status == record.StatusOK {
+	if err != nil || result.Status == record.StatusOK && len(txn.Compare) == 0 {
 		return err
+	}
+	if result.Txn != nil && !result.Txn.Succeeded {
+		return fault.New(fault.Conflict, "a record has changed meanwhile").WithHint("repeat the command")
 	}
 	return registry.Outcome(op, result)
 }

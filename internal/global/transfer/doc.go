@@ -3,6 +3,7 @@
 //
 // The stores have different numeric IDs and keys, so a record travels as an Item, which has neither. It keeps its version and its
 // create revision. A copy compares both sides and writes only the differences, so it can be repeated, and a second pass is short.
+// A merge adds the same items to a namespace that is in use in another region; see Space.Offer and Space.Accept.
 //
 // Invariants:
 //

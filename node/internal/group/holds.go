@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/transfer"
@@ -261,6 +262,7 @@ const resendWithin = 3 * time.Second
 // releaseHolds is given the times since which the holds of mirrors have not been needed.
 func (h *Host) releaseHolds(ctx context.Context, unneeded map[record.Hold]time.Time) error {
 	holds, err := holdsIn(h.cfg.Region)
+	holds = slices.DeleteFunc(holds, func(hold record.Hold) bool { return hold.Epoch == adoption.RetirementHold })
 	maps.DeleteFunc(unneeded, func(hold record.Hold, _ time.Time) bool { return !slices.Contains(holds, hold) })
 	if err != nil || len(holds) == 0 || h.fence().Fence != record.FenceNone {
 		return err

@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/server"
 	"supercluster/federation"
+	"supercluster/federation/adoption"
 	"supercluster/federation/peering"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
@@ -235,6 +236,10 @@ func (h *Host) serving() (*replica, error) {
 
 // ServerFor returns the server of the replica for a namespace that this region's store does not serve.
 func (h *Host) ServerFor(ns registry.NamespaceKey) (*server.Server, error) {
+	if h.cfg.Views.View().Hold(ns) == adoption.RetirementHold {
+		return nil, fault.Wrap(fault.Unavailable, record.ErrHeld, "region %s retires, and no longer serves the data of namespace %q",
+			h.name(h.self), ns.Namespace).WithHint("use its new home; if the retirement is abandoned, this region resumes within a minute")
+	}
 	r, err := h.serving()
 	if err != nil {
 		return nil, err

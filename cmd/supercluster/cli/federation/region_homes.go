@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,7 @@ func regionAdoptCommand(a *cli.App) *cobra.Command {
 adopts the secrets of which it has a copy. They keep their regions, and their rotation waits for ` + "`secret resume`" + `.
 Shared tokens, roles and bindings keep working as NAME@REGION, and are revoked or changed here from then on.
 The state of the Vault, Consul and etcd APIs does not arrive: mounts, transit keys, policies, login roles, tokens and keys.
+To keep it through the loss of a region, use ` + "`namespace federate NAME --survive region`" + ` beforehand.
 
 The command fails while the region is heard and can commit. It requires the votes of a majority of the regions or --force,
 so with two regions it always requires --force. If the lost region returns, it follows, and the changes that only it
@@ -73,13 +75,23 @@ are handed over to it, and their rotation waits for ` + "`secret resume`" + ` th
 The command lists what would be lost, and then requires --force: services without a healthy instance elsewhere, routes
 that name the region, its sidecars, records without a copy, such as keys, secrets and certificates, and the state of the
 Vault, Consul and etcd APIs, such as transit keys, mounts, policies and tokens. Shared tokens, roles and bindings move to
-the new home. Everything else stays here, but the other regions stop sending traffic to the instances of this region.`,
-		Example: "  supercluster region retire dc1 --to dc2 --dry-run\n  supercluster region retire dc1 --to dc2", Args: cli.Args(1, 1),
+the new home. Everything else stays here, but the other regions stop sending traffic to the instances of this region.
+
+--move-data adds the keys, the secrets and the state of those APIs to the same namespaces of the new home. It refuses
+if a name is in use there, or while there are leases. This region stops serving that data when the copy begins.`,
+		Example: "  supercluster region retire dc1 --to dc2 --dry-run\n  supercluster region retire dc1 --to dc2\n" +
+			"  supercluster region retire dc1 --to dc2 --move-data",
+		Args: cli.Args(1, 1),
 	}
 	to := cmd.Flags().String("to", "", "the new home, by name or ID")
+	moveData := cmd.Flags().Bool("move-data", false, "also move keys, secrets and the state of the Vault, Consul and etcd APIs")
 	force, o := cmd.Flags().Bool("force", false, "proceed although services or records would be lost"), newOperation(a, cmd)
 	o.finish = func(_ *cli.Client, plan, result *pb.MoveProgress) error {
 		result.Placements = plan.GetPlacements()
+		if len(result.GetData()) == 0 && len(plan.GetData()) > 0 { // a region that has begun to leave no longer checks its data
+			result.Data, result.PausedRotations = plan.GetData(), plan.GetPausedRotations()
+			result.Warnings = slices.Compact(slices.Sorted(slices.Values(slices.Concat(plan.GetWarnings(), result.GetWarnings()))))
+		}
 		if len(plan.GetAccessLeft()) >= len(result.GetAccessLeft()) { // the new home no longer gives its reasons
 			result.AccessLeft = plan.GetAccessLeft()
 		}
@@ -90,7 +102,8 @@ the new home. Everything else stays here, but the other regions stop sending tra
 			return errNoTarget()
 		}
 		o.call = func(ctx context.Context, c *cli.Client, dryRun bool, _ *pb.MoveProgress) (*pb.MoveProgress, error) {
-			r, err := pb.NewMoveServiceClient(c.Conn).RetireRegion(ctx, &pb.RetireRegionRequest{Region: args[0], To: *to, Force: *force, DryRun: dryRun})
+			req := &pb.RetireRegionRequest{Region: args[0], To: *to, Force: *force, DryRun: dryRun, MoveData: *moveData}
+			r, err := pb.NewMoveServiceClient(c.Conn).RetireRegion(ctx, req)
 			if r.GetProgress().GetDone() {
 				warnOfProxies(ctx, c, r.GetProgress())
 			}

@@ -1,0 +1,14 @@
+// Package retirement moves the keys, the secrets and the state of the Vault, Consul and etcd APIs from a region that retires to
+// its new home. Package transfer reads and merges the records.
+//
+// The leader checks all namespaces, freezes them with a hold, checks them again, and sends them. It keeps its progress in memory,
+// because a second run skips what has arrived.
+//
+// Invariants:
+//
+//	I1 a record is sent only while its namespace is frozen, and the region leaves only while all of them still are
+//	I2 a freeze ends soon after the last call of its command, unless the region has begun to leave
+//	I3 the name of a record is stored before it is sent, so that a later run notices its deletion
+//
+// A Mover is safe for concurrent use.
+package retirement

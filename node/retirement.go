@@ -1,0 +1,17 @@
+package node
+
+import (
+	"supercluster/federation"
+	"supercluster/node/internal/retirement"
+)
+
+// newRetirement creates what moves the data of this region when it retires. It sets later.mover if the region federates.
+func newRetirement(e env, peers *federation.Federation, keys encryption, later *late) feature {
+	if peers == nil {
+		return feature{}
+	}
+	later.mover = retirement.New(retirement.Config{
+		Region: e.region, Federation: peers, Ring: keys.ring, Data: keys.data(e), Log: e.log("federation"),
+	})
+	return task("retirement", later.mover.Run)
+}
