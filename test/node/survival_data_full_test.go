@@ -321,7 +321,9 @@ func TestSurvival_SecretsInDocumentsAndWebhooks(t *testing.T) {
 	dc2.checkInput("", "get secret db -o yaml", true, "orders")
 	dc2.checkInput("", "get secret", true, "db")
 	receiver.Await("db")
-	dc1.checkInput(config, "apply -f - --set app --prune", true, "")
+	dc2.do("secret put db password=kept")
+	dc1.try(config, "apply -f - --set app --prune")
+	dc1.checkInput("", "secret get db --field password", true, "kept")
 	dc2.do("delete secret db")
 	dc1.shows("secret get db", "there is no secret")
 }
