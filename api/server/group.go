@@ -73,6 +73,16 @@ func (s *Server) enginesOf(in registry.NamespaceKey) (*vaultengines.Engines, err
 	return other.cfg.SecretParts.Engines, nil
 }
 
+// groupHealth implements vault.Handler.InGroup. A namespace that is moving is healthy, because its requests wait.
+func (s *Server) groupHealth(in registry.NamespaceKey) (sealed, unavailable bool) {
+	other, err := s.serverFor(in)
+	if err != nil || other == s {
+		return false, fault.Is(err, fault.Unavailable) && !errors.Is(err, record.ErrHeld)
+	}
+	_, err = other.core.Secrets().Resolve("")
+	return err != nil, len(other.leaderless()) > 0
+}
+
 func (s *Server) groupPolicy() *rbac.Policy {
 	if s.cfg.Group == nil {
 		return nil
@@ -133,6 +143,8 @@ func routedNamespace(r *row, request any) (in registry.NamespaceKey, routed bool
 	case *pb.GetResourceRequest, *pb.ListResourcesRequest, *pb.DeleteResourceRequest, *pb.ListResourceHistoryRequest,
 		*pb.RollbackResourceRequest:
 		kind, _ = registry.ResourceKind(req.(interface{ GetKind() string }).GetKind())
+	case *pb.MountSecretsRequest:
+		kind = record.KindSecret
 	default:
 		kind, _ = r.Kind.(record.Kind)
 	}

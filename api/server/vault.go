@@ -79,7 +79,7 @@ func (s *Server) newVault(sealed func(context.Context) bool) http.Handler {
 	}
 	h.api = &vault.Handler{
 		Gate: h, Calls: h, Secrets: pb.NewSecretServiceClient(conn), Resources: pb.NewResourceServiceClient(conn), RBAC: pb.NewRBACServiceClient(conn),
-		Engines: s.cfg.SecretParts.Engines, EnginesOf: s.enginesOf, Logins: s.logins,
+		Engines: s.cfg.SecretParts.Engines, EnginesOf: s.enginesOf, InGroup: s.groupHealth, Logins: s.logins,
 		Author: func(ctx context.Context) vaultengines.Author {
 			return vaultengines.Author{Write: s.core.Writes.Of(ctx, core.CallFrom(ctx).Caller, nil), Propose: s.core.Writes.Propose}
 		},

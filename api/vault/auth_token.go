@@ -168,9 +168,11 @@ func (c *authCall) tokenAction(path string) action {
 
 func (c *authCall) listAccessors() (response, error) {
 	var keys []string
-	for t := range c.realm.Tokens() {
-		if !t.GetGrant().GetUnusable() && !isUsedUp(t) {
-			keys = append(keys, t.Accessor)
+	for _, part := range c.h.Logins.Parts(c.realm) {
+		for t := range part.Tokens() {
+			if !t.GetGrant().GetUnusable() && !isUsedUp(t) {
+				keys = append(keys, t.Accessor)
+			}
 		}
 	}
 	return listed(keys, nil)

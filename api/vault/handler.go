@@ -52,6 +52,8 @@ type Handler struct {
 	HasNamespace func(tenant, namespace string) bool
 	// Sealed reports whether this node cannot decrypt secrets.
 	Sealed func(ctx context.Context) bool
+	// InGroup, if set, reports whether the group has a namespace and this node cannot decrypt it, or cannot reach the group's leader.
+	InGroup func(registry.NamespaceKey) (sealed, unavailable bool)
 	// Ready reports whether this node has caught up with its region and knows a leader.
 	Ready  func() bool
 	Region string

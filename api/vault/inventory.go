@@ -3,6 +3,7 @@ package vault
 import (
 	"context"
 	"iter"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,7 +49,29 @@ func (source) ToRevoke(string) inventory.Needs {
 }
 
 func (s source) Credentials(in registry.NamespaceKey, after string) iter.Seq2[string, *pb.Token] {
-	return s.logins.Realm(logins.Vault, in).Describe(after, completeToken)
+	parts := s.logins.Parts(s.logins.Realm(logins.Vault, in))
+	if len(parts) == 1 {
+		return parts[0].Describe(after, completeToken)
+	}
+	return func(yield func(string, *pb.Token) bool) {
+		regional := maps.Collect(parts[1].Describe(after, completeToken))
+		names := slices.Sorted(maps.Keys(regional))
+		for name, t := range parts[0].Describe(after, completeToken) {
+			for ; len(names) > 0 && names[0] < name; names = names[1:] {
+				if !yield(names[0], regional[names[0]]) {
+					return
+				}
+			}
+			if !yield(name, t) {
+				return
+			}
+		}
+		for _, name := range names {
+			if !yield(name, regional[name]) {
+				return
+			}
+		}
+	}
 }
 
 func (s source) Revoke(ctx context.Context, c *core.Caller, in registry.NamespaceKey, id string) (*pb.Token, record.Result, error) {

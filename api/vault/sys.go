@@ -22,10 +22,14 @@ const (
 // health reports every node as active, because every node serves reads and writes.
 func (h *Handler) health(req *request) (response, error) {
 	sealed, code, override := h.Sealed(req.ctx), http.StatusOK, "activecode"
-	switch {
+	var groupSealed, unavailable bool
+	if h.InGroup != nil {
+		groupSealed, unavailable = h.InGroup(req.in())
+	}
+	switch sealed = sealed || groupSealed; {
 	case sealed:
 		code, override = http.StatusServiceUnavailable, "sealedcode"
-	case !h.Ready():
+	case unavailable || !h.Ready():
 		code, override = http.StatusServiceUnavailable, "haunhealthycode"
 	}
 	if text := req.query.Get(override); text != "" {

@@ -46,11 +46,13 @@ func (h *Handler) tokenOfLease(req *request, id string) (*rbac.Token, error) {
 		return nil, err
 	}
 	name := id[strings.LastIndex(id, "/")+1:]
-	t, ok := realm.Token(name[:max(0, len(name)-hex.EncodedLen(leaseCheckBytes))])
-	if !ok || t.GetGrant().GetUnusable() || leaseIDOf(t) != id {
-		return nil, nil
+	for _, part := range h.Logins.Parts(realm) {
+		t, ok := part.Token(name[:max(0, len(name)-hex.EncodedLen(leaseCheckBytes))])
+		if ok && !t.GetGrant().GetUnusable() && leaseIDOf(t) == id {
+			return t, nil
+		}
 	}
-	return t, nil
+	return nil, nil
 }
 
 // tokensBelow returns the valid tokens whose lease ID is a path or continues it with further segments.
@@ -59,9 +61,11 @@ func (h *Handler) tokensBelow(req *request, path string) (tokens []*rbac.Token, 
 	if err != nil {
 		return nil, err
 	}
-	for t := range realm.Tokens() {
-		if !t.GetGrant().GetUnusable() && (path == "" || strings.HasPrefix(leaseIDOf(t)+"/", path+"/")) {
-			tokens = append(tokens, t)
+	for _, part := range h.Logins.Parts(realm) {
+		for t := range part.Tokens() {
+			if !t.GetGrant().GetUnusable() && (path == "" || strings.HasPrefix(leaseIDOf(t)+"/", path+"/")) {
+				tokens = append(tokens, t)
+			}
 		}
 	}
 	return tokens, nil
@@ -138,10 +142,24 @@ func (h *Handler) revokeTokensBelow(req *request) error {
 
 // revokeTokens ends tokens in as many transactions as that takes. Their descendants and database leases end with them.
 func (h *Handler) revokeTokens(req *request, tokens []*rbac.Token) error {
+	realm, err := h.Logins.Latest(req.ctx, logins.Vault, req.in())
+	if err != nil {
+		return err
+	}
+	for _, part := range h.Logins.Parts(realm) {
+		if err := h.revokeIn(req, part, tokens); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// revokeIn ends those of some tokens that one part of a realm has.
+func (h *Handler) revokeIn(req *request, part *logins.Realm, tokens []*rbac.Token) error {
 	author := core.CallFrom(req.ctx).Caller
 	for batch := range slices.Chunk(tokens, record.MaxOps/2) {
 		earlier := author.Tokens
-		_, err := h.Logins.Change(req.ctx, author, logins.Vault, req.in(), func(d *logins.Draft) error {
+		_, err := h.Logins.ChangeIn(req.ctx, author, part, func(d *logins.Draft) error {
 			for _, t := range batch {
 				if t, ok := d.Token(t.Accessor); ok {
 					d.DiscardToken(t)

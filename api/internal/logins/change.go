@@ -92,7 +92,7 @@ func (s *Service) change(ctx context.Context, c *core.Caller, r *Realm, build fu
 	for range maxAttempts {
 		res, err = r.store.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
 			txn.Needs = record.LevelRecovery
-			d = &Draft{Realm: realmOf(r.store, v, r.API, r.Name), author: c.Principal.Name, txn: txn, writes: map[string]int{}}
+			d = &Draft{Realm: s.realmOf(r.store, v, r.API, r.Name), author: c.Principal.Name, txn: txn, writes: map[string]int{}}
 			if d.secrets, d.regional = r.store.Secrets(), r.regional; v.Hold(r.Name) != 0 && !r.regional {
 				return errMoving // the view may lack what the other store has
 			}

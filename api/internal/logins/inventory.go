@@ -32,6 +32,9 @@ func (r *Realm) Describe(after string, complete Describer) iter.Seq2[string, *pb
 		}
 		now := time.Now()
 		for t := range r.policy.Granted(r.prefix) {
+			if r.regional && !t.IsRegional() {
+				continue
+			}
 			if t.Alias() > after && !t.GetGrant().GetUnusable() && !Ended(r.view, t, now) && !yield(t.Alias(), r.describe(t, complete)) {
 				return
 			}
@@ -44,7 +47,11 @@ func (r *Realm) Describe(after string, complete Describer) iter.Seq2[string, *pb
 func (s *Service) Revoke(
 	ctx context.Context, c *core.Caller, api string, in registry.NamespaceKey, id string, complete Describer,
 ) (revoked *pb.Token, res record.Result, err error) {
-	res, err = s.Change(ctx, c, api, in, func(d *Draft) error {
+	r := s.Realm(api, in)
+	if _, ok := s.Regional(r).Token(id); ok {
+		r = s.Regional(r)
+	}
+	res, err = s.ChangeIn(ctx, c, r, func(d *Draft) error {
 		revoked = nil
 		if t, ok := d.Token(id); ok && !t.GetGrant().GetUnusable() {
 			revoked = d.describe(t, complete)

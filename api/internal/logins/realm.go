@@ -29,14 +29,19 @@ type Realm struct {
 	tenant, namespace uint32
 	// prefix starts the names of its settings. It is empty if the namespace does not exist.
 	prefix string
+	// local is the view of the region, which has the settings of the namespace.
+	local *registry.View
 	// regional is set for the part of a realm that has stayed in the region, while the rest is in the group.
 	regional bool
 	// err is why the store of the namespace cannot be used. The prefix is then empty.
 	err error
 }
 
-func realmOf(store *core.Core, v *registry.View, api string, in registry.NamespaceKey) *Realm {
+func (s *Service) realmOf(store *core.Core, v *registry.View, api string, in registry.NamespaceKey) *Realm {
 	r := &Realm{API: api, Name: registry.NamespaceOf(in.Tenant, in.Namespace), store: store, view: v, policy: v.Policy()}
+	if r.local = v; store != s.cfg.Core {
+		r.local = s.cfg.Views.View()
+	}
 	var exists bool
 	if r.tenant, r.namespace, exists = v.NamespaceIDs(r.Name.Tenant, r.Name.Namespace); exists {
 		r.prefix = rbac.RealmName(r.tenant, r.namespace, api)
@@ -45,12 +50,12 @@ func realmOf(store *core.Core, v *registry.View, api string, in registry.Namespa
 }
 
 // realmOfToken returns the realm of a token with a grant, or nil if its namespace was deleted.
-func realmOfToken(l Located) *Realm {
+func (s *Service) realmOfToken(l Located) *Realm {
 	in, exists := l.Namespace()
 	if !exists {
 		return nil
 	}
-	r := realmOf(l.store, l.view, l.GetGrant().GetApi(), in)
+	r := s.realmOf(l.store, l.view, l.GetGrant().GetApi(), in)
 	r.regional = l.IsRegional() && l.store.Reads.InGroup(in)
 	return r
 }
@@ -82,7 +87,7 @@ func (r *Realm) check() error {
 
 // UnrestrictedGrants reports whether Vault's rule applies, by which a caller can grant what it does not have.
 func (r *Realm) UnrestrictedGrants() bool {
-	n, _ := r.view.Namespace(r.Name.Tenant, r.Name.Namespace)
+	n, _ := r.local.Namespace(r.Name.Tenant, r.Name.Namespace)
 	return r.API == Vault && n.GetUnrestrictedVaultGrants()
 }
 
@@ -135,7 +140,7 @@ func (r *Realm) TokensWithPrefix(prefix string) iter.Seq[*rbac.Token] {
 	return func(yield func(*rbac.Token) bool) {
 		now := time.Now()
 		for t := range r.policy.Granted(r.prefix + prefix) {
-			if !r.Exists() || !Ended(r.view, t, now) && !yield(t) {
+			if !r.Exists() || (!r.regional || t.IsRegional()) && !Ended(r.view, t, now) && !yield(t) {
 				return
 			}
 		}

@@ -123,7 +123,7 @@ func (s *Service) principal(l Located) access.Principal {
 		p.Tenant, p.Namespace, p.Rights, p.Limit = inherited.Tenant, inherited.Namespace, inherited.Rights, inherited.Limit
 		return p
 	}
-	r := realmOfToken(l)
+	r := s.realmOfToken(l)
 	if r == nil {
 		return p
 	}
@@ -146,7 +146,7 @@ func (s *Service) GrantOf(p *access.Principal) (*Realm, *rbac.Token, bool) {
 		return nil, nil, false
 	}
 	l, _ := s.WithAccessor(p.Credential.Accessor)
-	r := realmOfToken(l)
+	r := s.realmOfToken(l)
 	return r, l.Token, r != nil
 }
 

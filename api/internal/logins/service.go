@@ -88,21 +88,29 @@ func (s *Service) Realm(api string, in registry.NamespaceKey) *Realm {
 	if err != nil {
 		return s.unavailable(api, in, err)
 	}
-	return realmOf(store, store.Reads.Current(), api, in)
+	return s.realmOf(store, store.Reads.Current(), api, in)
 }
 
 // unavailable returns a realm that has nothing, because its store cannot be used.
 func (s *Service) unavailable(api string, in registry.NamespaceKey, cause error) *Realm {
 	v := s.cfg.Views.View()
-	return &Realm{API: api, Name: registry.NamespaceOf(in.Tenant, in.Namespace), view: v, policy: v.Policy(), err: cause}
+	return &Realm{API: api, Name: registry.NamespaceOf(in.Tenant, in.Namespace), view: v, local: v, policy: v.Policy(), err: cause}
 }
 
 // Policy returns the access control records of the region, as this node has them.
 func (s *Service) Policy() *rbac.Policy { return s.cfg.Views.View().Policy() }
 
 // Latest returns a realm with every acknowledged change.
-func (s *Service) Latest(ctx context.Context, api string, in registry.NamespaceKey) (*Realm, error) {
-	store, err := s.cfg.Core.AwaitStore(ctx, registry.NamespaceOf(in.Tenant, in.Namespace))
+func (s *Service) Latest(ctx context.Context, api string, in registry.NamespaceKey) (r *Realm, err error) {
+	err = core.WhileMoving(ctx, func() error {
+		r, err = s.latest(ctx, api, in)
+		return err
+	})
+	return r, err
+}
+
+func (s *Service) latest(ctx context.Context, api string, in registry.NamespaceKey) (*Realm, error) {
+	store, err := s.cfg.Core.StoreOf(registry.NamespaceOf(in.Tenant, in.Namespace))
 	if err == nil {
 		err = store.Reads.CatchUp(ctx)
 	}

@@ -105,9 +105,17 @@ func (s *Service) Regional(r *Realm) *Realm {
 	if r.store == s.cfg.Core {
 		return r
 	}
-	own := realmOf(s.cfg.Core, s.cfg.Views.View(), r.API, r.Name)
+	own := s.realmOf(s.cfg.Core, s.cfg.Views.View(), r.API, r.Name)
 	own.regional = true
 	return own
+}
+
+// Parts returns a realm, and its regional part if that is in another store.
+func (s *Service) Parts(r *Realm) []*Realm {
+	if own := s.Regional(r); own != r {
+		return []*Realm{r, own}
+	}
+	return []*Realm{r}
 }
 
 // Origin returns what identifies this region in the records of a realm that refer to its tokens. It is empty if the realm is in

@@ -33,6 +33,8 @@ type Survey struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// SentTo has the IDs of the regions that get copies, each with one such record.
 	SentTo map[string]string `json:"sent_to,omitempty"`
+	// DependsOn has the IDs of the regions whose tokens are parents or hold database leases, each with one such dependent.
+	DependsOn map[string]string `json:"-"`
 	// LocalTokens is set if some of Consul's tokens must be valid in this region only.
 	LocalTokens bool `json:"local_tokens,omitempty"`
 }
@@ -46,9 +48,16 @@ func (s Survey) String() string {
 	return strings.Join(parts, ", ")
 }
 
+// noteOrigin notes that a record depends on a result of Store.Origin, unless that is empty.
+func (s Survey) noteOrigin(origin string, id ID) {
+	if region, _, found := strings.Cut(origin, "/"); found {
+		s.DependsOn[region] = describe(id)
+	}
+}
+
 // Survey reads the namespace. It needs no keys.
 func (s *Space) Survey() (Survey, error) {
-	out := Survey{SentTo: map[string]string{}}
+	out := Survey{SentTo: map[string]string{}, DependsOn: map[string]string{}}
 	err := state.EachRouted(s.rows, s.tenant, s.namespace, func(rec *record.Record) bool {
 		what := state.RoutedName(rec)
 		if s.inspect(&out, rec) || what == "" {
@@ -86,7 +95,13 @@ func (s *Space) inspect(out *Survey, rec *record.Record) (follows bool) {
 		out.Encrypted = true
 	case id.Kind == record.KindToken:
 		m := &pb.StoredToken{}
-		out.Encrypted = out.Encrypted || proto.Unmarshal(rec.Value, m) == nil && m.GetGrant().GetSealed() != nil
+		_ = proto.Unmarshal(rec.Value, m)
+		out.Encrypted = out.Encrypted || m.GetGrant().GetSealed() != nil
+		out.noteOrigin(m.GetGrant().GetParentRegion(), id)
+	case id.Kind == record.KindVaultEngine && strings.HasPrefix(id.Name, "lease/"):
+		var lease struct{ Holder struct{ Region string } }
+		_ = json.Unmarshal(rec.Value, &lease)
+		out.noteOrigin(lease.Holder.Region, id)
 	case id.Kind == record.KindSecretValue || isSealedSetting(id) || isUser(id):
 		out.Encrypted = true
 	case id == ID{record.KindSetting, loginSettings + "consul/settings"}:

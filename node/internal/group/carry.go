@@ -11,6 +11,7 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 	"supercluster/internal/global/transfer"
+	"supercluster/region/record"
 	"supercluster/registry"
 )
 
@@ -124,6 +125,12 @@ func (j job) copyAll(ctx context.Context) error {
 	err := j.prepare(ctx, epoch)
 	if err != nil {
 		return err
+	}
+	at, _ := h.holdIn(j.ns, 0)
+	if mirrored, err := h.hasMirror(at); err != nil {
+		return err
+	} else if mirrored && j.state == stateEnabling { // after a restore; its secrets have no values
+		c.Kinds = func(kind record.Kind) bool { return kind == record.KindCertificate }
 	}
 	if c.From, err = from.Open(j.ns); err != nil {
 		return err

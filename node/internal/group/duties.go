@@ -82,6 +82,9 @@ func (r *replica) step(ctx context.Context, ns registry.NamespaceKey) error {
 	case stateEnabling:
 		err = c.enable(ctx)
 	case stateDisabling:
+		if c.Stored && !c.hasAll() { // the group may have been restored
+			_, _ = c.holdEverywhere(ctx) // the next step reports a region that is away
+		}
 		err = c.disable(ctx)
 	case stateOff:
 		err = c.clear(ctx)
@@ -191,7 +194,8 @@ func (c *change) hasAll() bool {
 	})
 }
 
-// holdEverywhere has all regions of the tenant hold the namespace, and returns their highest revision.
+// holdEverywhere has all regions of the tenant hold the namespace, and returns their highest revision. A restored group gives up
+// a namespace that has returned to a region since its backup.
 func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error) {
 	members := membersOf(c.federation, c.space.Tenant)
 	for _, id := range c.members().GetMembers() {
@@ -201,7 +205,14 @@ func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error
 	}
 	for _, id := range members {
 		q := question{Tenant: c.name.Tenant, Namespace: c.name.Namespace, Epoch: c.ID, Stored: c.Stored, Source: idText(id) == c.Source}
+		if home := c.federation.Homes().Home(c.space.Tenant, c.space.Namespace, ""); home.Here {
+			q.Home = uint64(home.Epoch)
+		}
 		answer, failed := ask(ctx, c.federation, id, c.space.Tenant, q)
+		if answer.Returned {
+			c.State, c.Home, c.Stored, c.Source, c.Step = stateDisabling, idText(id), false, idText(id), ""
+			return 0, nil
+		}
 		if failed = answer.explain(failed, c.federation.Homes().Name(id)); final(failed) && !final(err) {
 			err = failed
 		}
@@ -294,11 +305,11 @@ func (c *change) giveBack(ctx context.Context) error {
 		if slices.Contains(c.members().GetMembers(), c.Home) {
 			return c.copying(c.Home)
 		}
-		if _, err := c.checkReturn(c.name, c.Home); err != nil {
-			return err
-		}
 		c.Step = stepFinished
 	case stepFinished:
+		if _, err := c.checkReturn(c.name, c.Home); err != nil { // of the writes just before the hold
+			return err
+		}
 		c.Stored, c.Source, c.Step = false, c.Home, ""
 	case stepFailed:
 		return fault.New(fault.Conflict, "%s", c.Copying)

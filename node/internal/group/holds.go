@@ -35,6 +35,8 @@ type question struct {
 	// Stored is set if the group has the data of the namespace, and Source if that comes from the region that is asked.
 	Stored bool `json:"stored,omitempty"`
 	Source bool `json:"source,omitempty"`
+	// Home is the epoch of the placement, if that has the group as the home.
+	Home uint64 `json:"home,omitempty"`
 }
 
 // report is the answer to a question.
@@ -50,6 +52,10 @@ type report struct {
 	// Data is what the region has of the namespace, and HasKey whether it can encrypt secrets.
 	Data   transfer.Survey `json:"data,omitzero"`
 	HasKey bool            `json:"has_key,omitempty"`
+	// Mirrored is set if it has only a copy of the certificates and of the metadata of the secrets.
+	Mirrored bool `json:"mirrored,omitempty"`
+	// Returned is set by a region to which the namespace has moved after the backup from which the group was restored.
+	Returned bool `json:"returned,omitempty"`
 	// Needed is set by a group that stores the namespace, or may be about to.
 	Needed bool `json:"needed,omitempty"`
 }
@@ -113,6 +119,8 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 		answer.Obstacle = "a namespace of that name exists and is not federated; run `supercluster namespace federate` in both regions first"
 	case movable != nil:
 		err = movable
+	case q.Stored && h.hasLeftGroup(in, q.Home):
+		answer.Returned, err = h.hasData(in)
 	case q.Epoch != 0:
 		err = h.holdData(ctx, from, in, q)
 	default:
@@ -121,7 +129,7 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 			answer.Hosts = doc.GetId()
 		}
 		if ok {
-			answer.Data, err = h.survey(in)
+			answer.Data, answer.Mirrored, err = h.survey(in)
 		}
 	}
 	if f, ok := fault.As(err); ok && f.Kind == fault.Conflict {

@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/region/roster"
 	"supercluster/registry"
 	"supercluster/secrets/rekey"
 )
@@ -122,6 +123,12 @@ func (r *replica) editRoots(ctx context.Context, change func(*roots)) error {
 	}
 }
 
+// reachesKeyHolder reports whether a server of another region that stores root keys is connected.
+func (r *replica) reachesKeyHolder() bool {
+	up, _ := keyHolders{r}.Others()
+	return slices.ContainsFunc(up, func(node string) bool { _, zone := roster.SplitZone(node); return zone != r.host.self })
+}
+
 // Rekey has the group rotate its key for a tenant, or with none its master key, after this region has rotated its own to a
 // target. It reports whether that has finished, and is called until it has.
 func (h *Host) Rekey(ctx context.Context, tenant string, target uint64) (finished bool, _ error) {
@@ -141,6 +148,10 @@ func (h *Host) Rekey(ctx context.Context, tenant string, target uint64) (finishe
 	}
 	name := h.self + "/" + tenant
 	if asked := all.Rotations[name]; asked.Target == target {
+		if tenant == "" && all.Current != all.newest() && !r.reachesKeyHolder() {
+			return false, fault.New(fault.Unavailable, "the key of this region was replaced, but that of the group waits for a second region to store it").
+				WithHint("the group finishes by itself when another member than the witness responds")
+		}
 		lifecycle.Sleep(ctx, copyEvery)
 		return asked.Done || tenant == "" && !slices.Contains(all.IDs, asked.Root), nil
 	}

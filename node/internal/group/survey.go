@@ -16,12 +16,26 @@ import (
 // This file decides whether the data of a namespace can move.
 
 // survey describes what this region has of a namespace, apart from a mirror. It fails while there are leases.
-func (h *Host) survey(in registry.NamespaceKey) (transfer.Survey, error) {
+func (h *Host) survey(in registry.NamespaceKey) (data transfer.Survey, mirrored bool, err error) {
 	hold, _ := h.holdIn(in, 0)
-	if mirrored, err := h.hasMirror(hold); err != nil || mirrored {
-		return transfer.Survey{}, err
+	if mirrored, err = h.hasMirror(hold); err == nil && !mirrored {
+		data, err = surveyOf(h.cfg.Data, in)
 	}
-	return surveyOf(h.cfg.Data, in)
+	return data, mirrored, err
+}
+
+// hasLeftGroup reports whether a region has become the home of a namespace after an epoch.
+func (h *Host) hasLeftGroup(in registry.NamespaceKey, epoch uint64) bool {
+	at, inGroup := h.holdIn(in, 0)
+	home, err := h.cfg.Federation.Homes().FreshHome(at.Tenant, at.Namespace, "")
+	return err == nil && home.Known && !inGroup && uint64(home.Epoch) > epoch
+}
+
+// hasData reports whether this region is the home of a namespace, and has more than a mirror of it.
+func (h *Host) hasData(in registry.NamespaceKey) (bool, error) {
+	at, _ := h.holdIn(in, 0)
+	mirrored, err := h.hasMirror(at)
+	return err == nil && !mirrored && h.cfg.Federation.Homes().Home(at.Tenant, at.Namespace, "").Here, err
 }
 
 func surveyOf(store transfer.Store, in registry.NamespaceKey) (transfer.Survey, error) {
@@ -44,7 +58,7 @@ func (h *Host) holdData(ctx context.Context, group [16]byte, in registry.Namespa
 		return err
 	}
 	check := func() error {
-		data, err := h.survey(in)
+		data, _, err := h.survey(in)
 		if err == nil && len(data.Counts) > 0 && !(q.Stored && inGroup) && !(q.Source && !q.Stored) {
 			return fault.New(fault.Conflict, "the namespace has data of its own: %s; delete it first", data)
 		}
@@ -107,6 +121,10 @@ func (c *command) chooseSource(answers map[string]report, group *pb.Group) error
 	case keyed < 2:
 		c.resp.Progress.Warnings = append(c.resp.Progress.Warnings, errNoRoot.Text())
 	}
+	if answers[c.source].Mirrored && c.groupDocument(c.home.Region) != nil {
+		c.resp.Progress.Warnings = append(c.resp.Progress.Warnings, "the group was restored from a backup that lacks this namespace, "+
+			"so its keys, secrets and logins are lost; only a later backup has them")
+	}
 	c.showData(data)
 	return checkMovable(data, group, c.name)
 }
@@ -139,6 +157,12 @@ func (r *replica) checkReturn(in registry.NamespaceKey, home string) (transfer.S
 	if g := r.members(); err == nil && len(data.Counts) > 0 && (!slices.Contains(g.GetMembers(), home) || data.Encrypted && home == g.GetWitness()) {
 		err = fault.New(fault.Conflict, "the namespace has %s, which can return only to one of the regions that store them", data).
 			WithHint("choose another --home, or delete that data")
+	}
+	for region, what := range data.DependsOn {
+		if err == nil && region != home {
+			err = fault.New(fault.Conflict, "%s depends on a token of region %s, and would no longer end with that token", what, r.host.name(region)).
+				WithHint("choose that region as --home, or revoke what its API tokens have created")
+		}
 	}
 	return data, err
 }
