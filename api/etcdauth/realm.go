@@ -103,7 +103,8 @@ func realmOf(v *registry.View, name registry.NamespaceKey) realm {
 // realmIn is realmOf for a view of a store.
 func realmIn(store *core.Core, v *registry.View, name registry.NamespaceKey) realm {
 	r := realmOf(v, name)
-	if r.store = store.Serial(); store.IsGroup() {
+	r.store = store.Serial()
+	if store.IsGroup() {
 		r.secrets = store.Secrets()
 	}
 	return r

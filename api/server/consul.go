@@ -165,9 +165,6 @@ func (h *consulHandler) Serve(ctx context.Context, e *endpoint.Endpoint, r *endp
 		if err := h.s.reserveAudit(ctx, c); err != nil {
 			return err
 		}
-		if usesStore(e.Path) {
-			_, _ = h.s.core.AwaitStore(ctx, r.Namespace) // the handler reports the error
-		}
 		handle := h.guardRead(e, r, handle)
 		if r.Blocks() && !c.row.Public {
 			return h.block(ctx, c, r, version, handle)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -115,11 +114,6 @@ func (s *Server) namespaceOfToken(accessor string) (api string, in registry.Name
 		return l.GetGrant().GetApi(), in
 	}
 	return "", in
-}
-
-// usesStore reports whether a path of the Consul API concerns the regional data of its namespace.
-func usesStore(path string) bool {
-	return strings.HasPrefix(path, "/v1/kv/") || strings.HasPrefix(path, "/v1/session/") || path == "/v1/txn"
 }
 
 var errElsewhere = fault.Wrap(fault.Unavailable, record.ErrHeld, "the namespace is in another store")

@@ -70,6 +70,17 @@ func TestSurvival_SwitchesUnderLoad(t *testing.T) {
 	dc1, dc2 := all[0], all[1]
 	b := dc1.furnish()
 	check := dc1.writeUntilStopped("load/", false)
+	ctx, stop := context.WithCancel(t.Context())
+	var consul sync.WaitGroup
+	defer consul.Wait()
+	defer stop()
+	consul.Go(func() {
+		for pace := time.Tick(5 * time.Millisecond); ctx.Err() == nil; <-pace {
+			if got, _ := dc1.askConsul(http.MethodPut, "kv/consul", "v"); !strings.HasPrefix(got, "200") {
+				t.Errorf("a write through the Consul API: %s", got)
+			}
+		}
+	})
 	for range 2 {
 		dc2.succeeds(enableSurvival)
 		dc2.has(b)

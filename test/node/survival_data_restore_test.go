@@ -18,7 +18,9 @@ func (r meshRegion) restoreAndUnfence(file string) {
 	r.t.Helper()
 	r.restart(func() { importOK(0, r.restoreGroup(file)) })
 	r.awaitGroup()
-	wait.For(r.t, time.Minute, "the end of the fence", func() bool { return !strings.Contains(r.do("federation status -o json"), "survival-fenced") })
+	wait.For(r.t, time.Minute, "the end of the fence", func() bool {
+		return !strings.Contains(r.do("federation status -o json"), "survival-fenced")
+	})
 }
 
 func TestSurvival_RestoreLeavesAReturnedNamespaceAlone(t *testing.T) {

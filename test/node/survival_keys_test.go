@@ -118,8 +118,9 @@ func TestSurvival_EtcdIsOneCluster(t *testing.T) {
 	if urls[written.GetMemberId()] != "http://"+all[0].Config.Listen.Etcd {
 		t.Errorf("the members %v lack the URL of the other region", members.Members)
 	}
-	if _, err := one.UserAdd(ctx, "ada", "secret"); err == nil || !strings.Contains(err.Error(), "etcd users and roles are not supported") {
-		t.Errorf("adding a user returned %v", err)
+	importOK(one.UserAdd(ctx, "ada", "secret"))
+	if users := importOK(two.UserList(ctx)).Users; len(users) != 1 {
+		t.Errorf("the other region has the users %v", users)
 	}
 
 	all[0].do("kv advance-revision 5000 -n default")

@@ -178,7 +178,6 @@ func TestSurvival_PlacedKinds(t *testing.T) {
 	dc2.checkInput("", "history resilience web --level home", true, "@dc2")
 	dc2.checkInput("", fmt.Sprint("rollback resilience web ", first), true, "")
 	dc2.checkInput("", "get resilience web --level home -o yaml", true, "total: 3s")
-	dc2.checkInput("", "secret put s user=x", false, "not supported there yet")
 
 	dc2.shows("get failover web", "web")
 	dc2.checkInput(strings.Split(survivingKinds, "---\n{kind: failover")[0], "apply -f - --set all --prune", true, "failover web")

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/api/core"
 	"supercluster/api/rpc"
 )
 
@@ -216,7 +217,16 @@ func (x *exchange) handle(ctx context.Context) (err error) {
 		return err
 	}
 	x.useCache()
-	if x.response, err = x.endpoint.Handle(ctx, r); err == nil && x.tooStale() {
+	handle := func() (err error) {
+		x.response, err = x.endpoint.Handle(ctx, r)
+		return err
+	}
+	if r.Blocks() { // its index has no meaning in another store
+		err = handle()
+	} else {
+		err = core.WhileMoving(ctx, handle)
+	}
+	if err == nil && x.tooStale() {
 		r.Stale, r.Consistent, r.Wait, x.cache.hit = false, true, time.Millisecond, false
 		x.response, err = x.endpoint.Handle(ctx, r)
 	}

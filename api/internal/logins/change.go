@@ -93,13 +93,15 @@ func (s *Service) change(ctx context.Context, c *core.Caller, r *Realm, build fu
 		res, err = r.store.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
 			txn.Needs = record.LevelRecovery
 			d = &Draft{Realm: s.realmOf(r.store, v, r.API, r.Name), author: c.Principal.Name, txn: txn, writes: map[string]int{}}
-			if d.secrets, d.regional = r.store.Secrets(), r.regional; v.Hold(r.Name) != 0 && !r.regional {
+			d.secrets, d.regional = r.store.Secrets(), r.regional
+			if v.Hold(r.Name) != 0 && !r.regional {
 				return errMoving // the view may lack what the other store has
 			}
 			if err := d.check(); err != nil {
 				return err
 			}
-			if d.usage = s.usageOf(d.Realm); r.store == s.cfg.Core {
+			d.usage = s.usageOf(d.Realm)
+			if r.store == s.cfg.Core {
 				d.checkToken = s.cfg.CheckToken
 			}
 			if err := build(d); err != nil {

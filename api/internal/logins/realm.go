@@ -39,7 +39,8 @@ type Realm struct {
 
 func (s *Service) realmOf(store *core.Core, v *registry.View, api string, in registry.NamespaceKey) *Realm {
 	r := &Realm{API: api, Name: registry.NamespaceOf(in.Tenant, in.Namespace), store: store, view: v, policy: v.Policy()}
-	if r.local = v; store != s.cfg.Core {
+	r.local = v
+	if store != s.cfg.Core {
 		r.local = s.cfg.Views.View()
 	}
 	var exists bool

@@ -86,7 +86,8 @@ func TestProperty_CopyFollowsItsSource(t *testing.T) {
 		for pass := range uint64(3) {
 			for range random.IntN(2 * pageRecords) {
 				id := ID{[]record.Kind{record.KindKV, record.KindSecretValue}[random.IntN(2)], fmt.Sprint("name", random.IntN(2*pageRecords))}
-				if delete(want, id); random.IntN(4) == 0 {
+				delete(want, id)
+				if random.IntN(4) == 0 {
 					from.Delete(id.Kind, id.Name)
 					continue
 				}
@@ -100,7 +101,8 @@ func TestProperty_CopyFollowsItsSource(t *testing.T) {
 				t.Fatalf("seed %d, pass %d: got %v with %v, want %v with %v", seed, pass, got, lineages, want, original)
 			}
 			commits := len(to.Commits())
-			if to.must(from.copyTo(to).Run(t.Context())); len(to.Commits()) != commits {
+			to.must(from.copyTo(to).Run(t.Context()))
+			if len(to.Commits()) != commits {
 				t.Fatalf("seed %d: a repeated pass has written something", seed)
 			}
 		}

@@ -147,6 +147,9 @@ func (s *Space) exportToken(x *Item, m *pb.StoredToken) (err error) {
 
 // exportLease notes where the token of a database lease is, if that does not move with it.
 func (s *Space) exportLease(lease map[string]json.RawMessage) {
+	if lease["holder"] == nil {
+		return
+	}
 	lease["holder"] = editJSON(lease["holder"], func(holder map[string]json.RawMessage) {
 		var accessor string
 		_ = json.Unmarshal(holder["accessor"], &accessor) // a holder can lack one
@@ -183,7 +186,8 @@ func (s *Space) restore(ctx context.Context, x *Item) (op record.TxnOp, err erro
 			if g == nil || g.GetInherits() {
 				return fault.New(fault.Invalid, "a token without policies cannot move")
 			}
-			if m.TenantId, g.NamespaceId = s.tenant, s.namespace; g.GetOwner() != "" {
+			m.TenantId, g.NamespaceId = s.tenant, s.namespace
+			if g.GetOwner() != "" {
 				g.Owner = s.keyOf(ID{record.KindSetting, g.GetOwner()}).Name
 			}
 			g.Sealed, err = s.seal(x.Name, x.Secret)
@@ -256,12 +260,13 @@ func editJSON(value []byte, change func(map[string]json.RawMessage)) []byte {
 // describe names a record for people.
 func describe(id ID) string {
 	name, _, _ := strings.Cut(id.Name, "\x00")
-	switch id.Kind {
-	case record.KindSecretValue:
+	if id.Kind == record.KindSecretValue {
 		return fmt.Sprintf("a version of secret %q", name)
-	case record.KindSetting:
+	}
+	if id.Kind == record.KindSetting {
 		return fmt.Sprintf("%q", strings.TrimPrefix(name, loginSettings))
-	case record.KindKV:
+	}
+	if id.Kind == record.KindKV { // its name can contain any byte
 		return fmt.Sprintf("key %q", id.Name)
 	}
 	return fmt.Sprintf("%s %q", id.Kind.Name(), strings.TrimPrefix(name, "api/"))

@@ -14,12 +14,12 @@ import (
 // AtHome returns a Copy.Adapt for the region with an ID, which no longer needs a copy of what it now stores itself.
 func AtHome(self string) func(*Item) bool {
 	return func(x *Item) bool {
-		switch x.Kind {
-		case record.KindCertificate:
+		if x.Kind == record.KindCertificate {
 			change(x, func(m *pb.TLSCertificate) {
 				m.Regions = slices.DeleteFunc(m.Regions, func(id string) bool { return id == self })
 			})
-		case record.KindSecret:
+		}
+		if x.Kind == record.KindSecret {
 			change(x, func(m *pb.Secret) {
 				replicas := m.GetStatus().GetReplicas()
 				if at := slices.IndexFunc(replicas, func(r *pb.SecretReplicaStatus) bool { return r.GetRegionId() == self }); at >= 0 {
@@ -37,10 +37,12 @@ func AtHome(self string) func(*Item) bool {
 func AsCopies(self, home string) func(*Item) bool {
 	return func(x *Item) (keeps bool) {
 		change(x, func(m *pb.TLSCertificate) {
-			if keeps = m.GetOrigin() != "" || slices.Contains(m.GetRegions(), self); !keeps || m.GetOrigin() != "" {
+			keeps = m.GetOrigin() != "" || slices.Contains(m.GetRegions(), self)
+			if !keeps || m.GetOrigin() != "" {
 				return
 			}
-			if secrets := new(pb.StoredACMESecrets); m.GetAcme() != nil {
+			if m.GetAcme() != nil {
+				secrets := new(pb.StoredACMESecrets)
 				keeps = proto.Unmarshal(x.Secret, secrets) == nil && m.GetChain() != ""
 				x.Secret = []byte(secrets.GetKey())
 			}

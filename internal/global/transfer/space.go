@@ -62,7 +62,8 @@ func (s Store) Open(in registry.NamespaceKey) (*Space, error) {
 		return nil, err
 	}
 	counters, _, err := state.Count(space.rows, space.tenant, space.namespace)
-	if space.Hold = counters.Hold; err != nil {
+	space.Hold = counters.Hold
+	if err != nil {
 		space.Close()
 		return nil, err
 	}
@@ -81,8 +82,7 @@ func (s *Space) owns(rec *record.Record) bool {
 func (s *Space) ranges() []record.Range {
 	all := state.RoutedRanges(s.tenant, s.namespace)
 	at := slices.IndexFunc(all, func(r record.Range) bool { return r.Kind == record.KindSecretValue })
-	all[0], all[at] = all[at], all[0]
-	return all
+	return slices.Concat(all[at:at+1], all[:at], all[at+1:])
 }
 
 // records lists the data of the namespace. It reads a page at a time, so the caller can read other records meanwhile.

@@ -280,7 +280,8 @@ func (c *command) begin(ctx context.Context, r *replica, want string) error {
 		err = r.update(ctx, c.ns, s, true)
 	case s.State != want || s.Home != c.target:
 		if s.State == stateOff && want == stateEnabling {
-			if s.Source = c.source; c.source == "" { // it was turned off after the checks
+			s.Source = c.source
+			if c.source == "" { // it was turned off after the checks
 				return errChanged
 			}
 		}

@@ -168,7 +168,8 @@ func (c *change) open(ctx context.Context) error {
 	if err == nil && epoch > c.ID {
 		return errChanged
 	}
-	if hold := c.hold(epoch); err == nil && epoch != 0 {
+	hold := c.hold(epoch)
+	if err == nil && epoch != 0 {
 		hold.Release, hold.Writer = true, writer(c.Principal)
 		_, err = c.store.Propose(ctx, record.Op{Type: record.OpHold, Hold: &hold})
 	}

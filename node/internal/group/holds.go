@@ -287,7 +287,8 @@ func (h *Host) release(ctx context.Context, hold record.Hold, unneeded map[recor
 		return err
 	}
 	mirrored, err := h.hasMirror(hold)
-	if ns, _ := h.cfg.Views.View().NamespaceNamed(hold.Tenant, hold.Namespace); err == nil && mirrored && (!needed || h.chosen() == nil) {
+	ns, _ := h.cfg.Views.View().NamespaceNamed(hold.Tenant, hold.Namespace)
+	if err == nil && mirrored && (!needed || h.chosen() == nil) {
 		if unneeded[hold].IsZero() {
 			unneeded[hold] = time.Now()
 		}

@@ -251,7 +251,8 @@ func (h *Host) ServerFor(ns registry.NamespaceKey) (*server.Server, error) {
 	case api == nil:
 		return nil, errStopping
 	case !serves:
-		return nil, fault.Wrap(fault.Unavailable, record.ErrHeld, "namespace %q is moving to or from the group; nothing was changed", ns.Namespace).
+		return nil, fault.Wrap(fault.Unavailable, record.ErrHeld,
+			"namespace %q is moving to or from the group; nothing was changed", ns.Namespace).
 			WithHint("try again; `supercluster federation status` shows what the change is waiting for").WithRetryAfter(200 * time.Millisecond)
 	}
 	return api, nil

@@ -89,7 +89,8 @@ func (r *replica) readRoots() (*roots, error) {
 	all := &roots{Stored: map[string]map[string]storedRoot{}}
 	err := read(r.store, func(rows state.Reader) error {
 		rec, found, err := state.Get(rows, settingKey(rootsName), 0)
-		if all.revision = rec.ModifyRevision; found && json.Unmarshal(rec.Value, all) != nil {
+		all.revision = rec.ModifyRevision
+		if found && json.Unmarshal(rec.Value, all) != nil {
 			return fault.New(fault.Corrupt, "the group's record of its keys is damaged")
 		}
 		return err
@@ -121,7 +122,8 @@ func (r *replica) keepKeys(ctx context.Context) {
 		if err := r.updateKeys(attempt); err != nil && ctx.Err() == nil {
 			r.host.cfg.Log.Debug("cannot update the keys of the group; retrying", "error", err)
 		}
-		if cancel(); !lifecycle.Sleep(ctx, reviewEvery) {
+		cancel()
+		if !lifecycle.Sleep(ctx, reviewEvery) {
 			return
 		}
 	}

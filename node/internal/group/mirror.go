@@ -135,9 +135,12 @@ func (s setting) returnsTo(region string) bool { return s.State == stateDisablin
 // withdrawReplicas deletes what this region has sent of a namespace's secrets and certificates, so that a destroyed value is gone.
 func (h *Host) withdrawReplicas(ctx context.Context, ns registry.NamespaceKey) error {
 	at, _ := h.holdIn(ns, 0)
-	for kind, prefix := range map[record.Kind]string{
-		record.KindSecretReplica: "", record.KindCertificateReplica: "", record.KindACMEChallenge: "", record.KindReplicaDigest: "certificate/",
-	} {
+	sent := []record.Kind{record.KindSecretReplica, record.KindCertificateReplica, record.KindACMEChallenge, record.KindReplicaDigest}
+	for _, kind := range sent {
+		prefix := ""
+		if kind == record.KindReplicaDigest { // the others belong to shared access
+			prefix = "certificate/"
+		}
 		all := record.Range{
 			Shard: record.ShardData, Tenant: at.Tenant, Namespace: at.Namespace, Kind: kind, Scope: record.ScopeRegion,
 			From: prefix, To: record.PrefixEnd(prefix), Limit: record.MaxOps, KeysOnly: true,

@@ -90,7 +90,8 @@ func (r *replica) retireRoots(ctx context.Context, current string) error {
 	return r.editRoots(ctx, func(all *roots) {
 		all.IDs = all.IDs[max(0, slices.Index(all.IDs, current)):]
 		for zone, keys := range all.Stored {
-			if maps.DeleteFunc(keys, func(id string, _ storedRoot) bool { return !slices.Contains(all.IDs, id) }); len(keys) == 0 {
+			maps.DeleteFunc(keys, func(id string, _ storedRoot) bool { return !slices.Contains(all.IDs, id) })
+			if len(keys) == 0 {
 				delete(all.Stored, zone)
 			}
 		}
@@ -149,7 +150,8 @@ func (h *Host) Rekey(ctx context.Context, tenant string, target uint64) (finishe
 	name := h.self + "/" + tenant
 	if asked := all.Rotations[name]; asked.Target == target {
 		if tenant == "" && all.Current != all.newest() && !r.reachesKeyHolder() {
-			return false, fault.New(fault.Unavailable, "the key of this region was replaced, but that of the group waits for a second region to store it").
+			return false, fault.New(fault.Unavailable,
+				"the key of this region was replaced, but that of the group waits for a second region to store it").
 				WithHint("the group finishes by itself when another member than the witness responds")
 		}
 		lifecycle.Sleep(ctx, copyEvery)

@@ -103,7 +103,8 @@ func (c *command) chooseSource(answers map[string]report, group *pb.Group) error
 		}
 	}
 	slices.SortFunc(having, func(a, b string) int { return strings.Compare(c.name(a), c.name(b)) })
-	if c.source = c.target; len(having) > 0 {
+	c.source = c.target
+	if len(having) > 0 {
 		c.source = having[0]
 	} else if home := idText(c.home.Region); registry.HoldsKeys(group, home) {
 		c.source = home
@@ -114,7 +115,8 @@ func (c *command) chooseSource(answers map[string]report, group *pb.Group) error
 		return fault.New(fault.Conflict, "the data of only one region can move to the group, but there are %s in region %s, and %s in region %s",
 			data, c.name(having[0]), answers[having[1]].Data, c.name(having[1])).WithHint("delete the data in all regions but one")
 	case !slices.Contains(group.GetMembers(), c.source) || data.Encrypted && c.source == group.GetWitness():
-		return fault.New(fault.Conflict, "there are %s in region %s, which is not one of the regions that would store them", data, c.name(c.source)).
+		return fault.New(fault.Conflict, "there are %s in region %s, which is not one of the regions that would store them",
+			data, c.name(c.source)).
 			WithHint("add it to --regions, or delete that data")
 	case keyed < 2 && data.Encrypted:
 		return errNoRoot
@@ -131,7 +133,8 @@ func (c *command) chooseSource(answers map[string]report, group *pb.Group) error
 
 func (c *command) showData(data transfer.Survey) {
 	for _, n := range data.Counts {
-		c.resp.Progress.Data = append(c.resp.Progress.Data, &pb.RecordCount{Tenant: c.ns.Tenant, Namespace: c.ns.Namespace, Kind: n.What, Count: n.Count})
+		c.resp.Progress.Data = append(c.resp.Progress.Data,
+			&pb.RecordCount{Tenant: c.ns.Tenant, Namespace: c.ns.Namespace, Kind: n.What, Count: n.Count})
 	}
 }
 
@@ -154,13 +157,15 @@ func (c *command) planReturn(r *replica) error {
 // checkReturn describes the group's data, and fails if a region cannot take it.
 func (r *replica) checkReturn(in registry.NamespaceKey, home string) (transfer.Survey, error) {
 	data, err := surveyOf(r.data, in)
-	if g := r.members(); err == nil && len(data.Counts) > 0 && (!slices.Contains(g.GetMembers(), home) || data.Encrypted && home == g.GetWitness()) {
+	g := r.members()
+	if err == nil && len(data.Counts) > 0 && (!slices.Contains(g.GetMembers(), home) || data.Encrypted && home == g.GetWitness()) {
 		err = fault.New(fault.Conflict, "the namespace has %s, which can return only to one of the regions that store them", data).
 			WithHint("choose another --home, or delete that data")
 	}
 	for region, what := range data.DependsOn {
 		if err == nil && region != home {
-			err = fault.New(fault.Conflict, "%s depends on a token of region %s, and would no longer end with that token", what, r.host.name(region)).
+			err = fault.New(fault.Conflict, "%s depends on a token of region %s, and would no longer end with that token",
+				what, r.host.name(region)).
 				WithHint("choose that region as --home, or revoke what its API tokens have created")
 		}
 	}
