@@ -24,8 +24,8 @@ var errStays error = fault.New(fault.Unavailable, "this call cannot fail over to
 // executed or its outcome is unknown. It returns [ErrSealed] as soon as every server is either sealed
 // or unreachable.
 func (c *Client) Invoke(ctx context.Context, method string, request, reply any, opts ...grpc.CallOption) error {
-	u := unary{method: method, request: request, reply: reply, opts: opts, federated: failover.Allows(method, false)}
-	u.detour = c.detourOf(method, request)
+	u := unary{method: method, request: request, reply: reply, opts: opts, detour: c.detourOf(method, request)}
+	u.federated = u.detour == nil && failover.Allows(method, false)
 	at, err := c.invoke(ctx, &u)
 	if at >= 0 && u.federated {
 		c.announce(at)
@@ -63,11 +63,13 @@ func (c *Client) invoke(ctx context.Context, u *unary) (int, error) {
 		if err = failed.record(err); failed.unknown != nil && c.regions.active {
 			ctx = forwardWithoutAsking(ctx)
 		}
-		if failed.sealed.err != nil && failed.sealed.streak >= len(c.conns) {
+		// Before a pause or the end, find out whether another member of a group can take the call.
+		sealed := failed.sealed.err != nil && failed.sealed.streak >= len(c.conns)
+		stuck := sealed || Temporary(err) && (at != next || failures%len(c.conns) == 0)
+		elsewhere := stuck && u.detour.await(ctx) && u.detour.server() != at
+		if sealed && !elsewhere {
 			return -1, failed.final(failed.sealed.err)
 		}
-		// Before a pause or the end, find out whether another member of a group can take the call.
-		elsewhere := Temporary(err) && (at != next || failures%len(c.conns) == 0) && u.detour.await(ctx) && u.detour.server() != at
 		if errors.Is(failed.refusal, errStays) && u.detour.survives() {
 			failed.refusal = nil
 		}

@@ -23,11 +23,11 @@ const (
 
 var errRerouted = errors.New("another server has taken over")
 
-// detour decides where the calls about the keys, leases and locks of one namespace go. They leave the own region only
-// for a server that has confirmed that both regions are members of the group that stores the namespace.
+// detour decides where the calls about the keys, leases and locks of one namespace go, or those about its secrets and certificates.
+// They leave the own region only for a server that has confirmed that both regions are members of the group that stores the namespace.
 type detour struct {
 	client *Client
-	// namespace is TENANT/NAMESPACE.
+	// namespace is the value of failover.NamespaceHeader.
 	namespace string
 
 	mu sync.Mutex
@@ -46,13 +46,17 @@ type detour struct {
 	due time.Time
 }
 
-// detourOf returns nil unless a call is about keys, leases or locks, and the list can have servers of several regions.
+// detourOf returns nil unless a call is about data that a group can store, and the list can have servers of several regions.
 func (c *Client) detourOf(method string, request any) *detour {
-	r, ok := request.(failover.Scoped)
-	if !ok || !failover.InGroup(method) || !c.regions.maySpan() {
+	r, suffix := failover.Secrets(request), failover.SecretsSuffix
+	if failover.InGroup(method) {
+		r, _ = request.(failover.Scoped)
+		suffix = ""
+	}
+	if r == nil || !c.regions.maySpan() {
 		return nil
 	}
-	namespace := cmp.Or(r.GetTenant(), "default") + "/" + cmp.Or(r.GetNamespace(), "default")
+	namespace := failover.NamespaceOf(r) + suffix
 	d, ok := c.detours.Load(namespace)
 	if !ok {
 		fresh := &detour{client: c, namespace: namespace, at: -1}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// openFor opens a stream about keys or locks on a server that may get its request, which the caller then sends.
+// openFor opens a stream that a group may serve on a server that may get its request, which the caller then sends.
 func (c *Client) openFor(ctx context.Context, desc *grpc.StreamDesc, method string, request any, opts ...grpc.CallOption) (*stream, error) {
 	d := c.detourOf(method, request)
 	if d == nil {

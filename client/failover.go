@@ -252,7 +252,9 @@ func (s *stream) enterRegion(request *pb.WatchRequest, region *string, header me
 			return err
 		}
 	}
-	c.answered(s.at, true)
+	if s.detour == nil {
+		c.answered(s.at, true)
+	}
 	c.announce(s.at)
 	now := c.regions.of(s.at)
 	if now != *region && request.GetFromRevision() != 0 {

@@ -133,7 +133,7 @@ func (c *Client) watch(
 	if len(c.conns) > 1 {
 		request.Progress = durationpb.New(leaderCheckInterval)
 	}
-	s, err := c.open(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.WatchService_Watch_FullMethodName, region != nil)
+	s, err := c.openWatch(ctx, request, region != nil)
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (c *Client) watch(
 		if w.GetRevision() > 0 {
 			request.FromRevision, request.FromIncarnation = w.GetRevision()+1, w.GetIncarnation()
 		}
-		if region != nil && *region != "" && c.regions.returned() {
+		if region != nil && *region != "" && s.detour == nil && c.regions.returned() {
 			return ErrRegionChanged
 		}
 		if w.GetProgress() && len(c.conns) > 1 && c.leaderless(ctx, s.at) {
@@ -175,6 +175,16 @@ func (c *Client) watch(
 			return fault.New(fault.Unavailable, "%s has no leader", c.config.Servers[s.at])
 		}
 	}
+}
+
+// openWatch opens the stream of a watch. One of secrets or certificates follows the reads of those.
+func (c *Client) openWatch(ctx context.Context, request *pb.WatchRequest, federated bool) (*stream, error) {
+	const method = pb.WatchService_Watch_FullMethodName
+	desc := &grpc.StreamDesc{ServerStreams: true}
+	if federated && c.detourOf(method, request) != nil {
+		return c.openFor(ctx, desc, method, request)
+	}
+	return c.open(ctx, desc, method, federated)
 }
 
 // leaderless reports whether the health check of a server shows that it has no leader.

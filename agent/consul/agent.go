@@ -39,6 +39,7 @@ import (
 	"supercluster/api/consul/agents"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
+	"supercluster/internal/global/failover"
 	"supercluster/registry"
 )
 
@@ -119,7 +120,8 @@ func Open(ctx context.Context, options Options) (_ *Agent, err error) {
 	a.settings.Store(s)
 	a.membership.Store(&agents.Membership{Partition: options.Tenant, Namespace: options.Namespace})
 	servers := options.Servers
-	servers.Addresses, servers.Log = s.HTTPServers, options.Log
+	region, own, others := failover.ByRegion(s.HTTPServers)
+	servers.Addresses, servers.Others, servers.Region, servers.Log = own, others, cmp.Or(region, servers.Region), options.Log
 	servers.Default = func() upstream.Credential { return a.settings.Load().fallback }
 	a.servers = upstream.New(servers)
 	a.lockWatchdog, a.readWatchdog = newWatchdogs(s.NodeTTL, a.reachesLeader)
@@ -149,7 +151,8 @@ func (a *Agent) open(ctx context.Context) error {
 		return err
 	}
 	if a.advertise == "" {
-		if a.advertise, err = routeTo(slices.Concat(s.HTTPServers, a.options.Routes)); err != nil {
+		_, own, _ := failover.ByRegion(s.HTTPServers)
+		if a.advertise, err = routeTo(slices.Concat(own, a.options.Routes)); err != nil {
 			return err
 		}
 	}

@@ -97,6 +97,7 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 		deadline = deadline.Add(r.Wait)
 	}
 	var failed time.Time
+	unguarded := ctx // the watchdog knows only the own region
 	maxStale, watchdog := a.maxStale(r), a.readWatchdog
 	if r.Query.Has("consistent") {
 		watchdog = a.lockWatchdog
@@ -110,16 +111,21 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 		last, usable := a.cache.Get(key)
 		usable = usable && time.Since(last.Received) < maxStale && accepts(r, time.Since(last.Received)) && last.Index >= r.Index
 		left := max(time.Until(deadline), 0)
-		var res *upstream.Response
-		var err error = fault.New(fault.Unavailable, "no server is reachable")
-		if !a.servers.Down() || first && !usable {
-			if out.Timeout = left + left/8 + upstream.Timeout; usable {
-				out.Timeout += cachedTimeout - upstream.Timeout
+		if out.Timeout = left + left/8 + upstream.Timeout; usable {
+			out.Timeout += cachedTimeout - upstream.Timeout
+		}
+		if !first {
+			out.Query.Set("wait", max(left, time.Millisecond).String())
+		}
+		res, err := a.servers.WithGroup(unguarded, out, func() (*upstream.Response, error) {
+			if a.servers.Down() && (!first || usable) {
+				return nil, fault.New(fault.Unavailable, "no server is reachable")
 			}
-			if !first {
-				out.Query.Set("wait", max(left, time.Millisecond).String())
-			}
-			res, err = a.servers.Do(ctx, out)
+			res, err := a.servers.InRegion(ctx, out)
+			return res, explain(ctx, err)
+		})
+		if errors.Is(err, errCutOff) {
+			return a.relay(nil, err)
 		}
 		if err == nil && reportsLostRegion(out.Path, res) {
 			a.cache.Delete(key)
@@ -129,7 +135,7 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 			if cacheable && err == nil {
 				a.remember(key, res)
 			}
-			return a.relay(res, explain(ctx, err))
+			return a.relay(res, err)
 		}
 		if left = time.Until(deadline); usable && (last.Index > r.Index || left <= 0) {
 			return a.fromCache(last), nil

@@ -22,6 +22,7 @@ import (
 	"supercluster/client"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
+	"supercluster/internal/global/failover"
 )
 
 const (
@@ -109,7 +110,12 @@ func (s *settings) validate() error {
 			}
 		}
 	}
-	for _, address := range s.HTTPServers {
+	first, _, _ := failover.ByRegion(s.HTTPServers)
+	for _, entry := range s.HTTPServers {
+		region, address := failover.Split(entry)
+		if region != "" && first == "" {
+			return fault.Field("--http-server", "if any server names its region, the first must too: list it as REGION=ADDRESS")
+		}
 		if _, port, err := net.SplitHostPort(address); err != nil || port == "" || strings.Contains(address, "/") {
 			return fault.Field("--http-server", "%q is not host:port", address)
 		}

@@ -53,6 +53,18 @@ func (r *Reads) GroupOf(tenant, namespace uint32) (*pb.Group, bool) {
 	return group, group != nil
 }
 
+// IsWitness reports whether a group stores a namespace, and this region is its witness.
+func (r *Reads) IsWitness(in registry.NamespaceKey) bool {
+	v := r.Current()
+	tenant, namespace, ok := v.NamespaceIDs(in.Tenant, in.Namespace)
+	if !ok {
+		return false
+	}
+	group, _ := r.GroupOf(tenant, namespace)
+	self, known := v.RegionAt(record.ScopeRegion)
+	return known && group != nil && group.GetWitness() == hex.EncodeToString(self.ID[:])
+}
+
 // isGroup reports whether a home is another region, and a group.
 func isGroup(v *registry.View, home federation.Home) bool { return groupOf(v, home) != nil }
 

@@ -11,6 +11,8 @@ import (
 type Visitor struct {
 	// Region is the name of that region, or empty if it is not known.
 	Region string
+	// Secrets is set if the call is about secrets or certificates that a group stores for both regions.
+	Secrets bool
 }
 
 // FederatedScope returns the namespaces of a unary request if it is only about kinds of records that

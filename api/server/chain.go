@@ -110,7 +110,7 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		if c.row.etcd { // keys never leave their region
 			return nil
 		}
-		if c.namespace, c.routed = routedNamespace(c.row, req); c.routed && s.core.Reads.InGroup(c.namespace) {
+		if c.namespace, c.routed = routedNamespace(c.row, req); c.routed && (c.shared.Visitor != nil || s.core.Reads.InGroup(c.namespace)) {
 			return errElsewhere
 		}
 		var err error

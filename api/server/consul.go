@@ -68,7 +68,9 @@ func (s *Server) createConsul() (err error) {
 	h.entry = entry{
 		s: s, protocol: protocolConsul, warning: "rejected a Consul API request", inspect: h.inspect,
 		reject: func(x httpExchange, err error) { endpoint.WriteError(x.w, err) },
-		serve:  func(ctx context.Context, x httpExchange) { h.handler.ServeHTTP(x.w, x.r.WithContext(ctx)) },
+		serve: func(ctx context.Context, x httpExchange) {
+			h.handler.ServeHTTP(x.w, x.r.WithContext(withVisit(ctx, x)))
+		},
 	}
 	h.sender, h.receiver = crossdc.NewSender(s.core, cfg.Views, cfg.Homes, h.api.InRegion), crossdc.NewReceiver(h)
 	s.consul = h
@@ -165,7 +167,7 @@ func (h *consulHandler) Serve(ctx context.Context, e *endpoint.Endpoint, r *endp
 		if err := h.s.reserveAudit(ctx, c); err != nil {
 			return err
 		}
-		handle := h.guardRead(e, r, handle)
+		handle := h.guardVisit(c, e, r, h.guardRead(e, r, handle))
 		if r.Blocks() && !c.row.Public {
 			return h.block(ctx, c, r, version, handle)
 		}

@@ -12,6 +12,7 @@ import (
 	"supercluster/api/keyspace"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/compat/vaultengines"
+	"supercluster/internal/global/failover"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
@@ -163,6 +164,9 @@ func (u *unaryMethod) inItsStore(ctx context.Context, s *Server, c *call) (resp 
 			if other, err = s.serverFor(c.namespace); err != nil {
 				return err
 			}
+		}
+		if v := c.shared.Visitor; other == s && c.routed && v != nil {
+			return failover.Refuse(v.Region, "the namespace has left the group, so this call cannot fail over to another region")
 		}
 		if other == s {
 			resp, err = u.repeat(ctx, c)

@@ -314,7 +314,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	store, _ := cfg.Region.(keyspace.Region)
 	s.keys = keyspace.New(keyspace.Config{Core: s.core, Region: store, Stopping: s.stopping, Group: groupKeys})
-	s.visitors.GroupOf, s.visitors.CatchUp = s.core.Reads.GroupOf, s.keys.CatchUp
+	s.visitors.GroupOf, s.visitors.CatchUp, s.visitors.Decrypts = s.core.Reads.GroupOf, s.keys.CatchUp, s.decrypts
 	if err := s.keys.Measure(cfg.Meter); err != nil {
 		return err
 	}

@@ -73,6 +73,9 @@ func (s *subscription) admit(call *core.Call, requested []*pb.SubscribeTarget) e
 			}
 			denial = cmp.Or(err, denial)
 		}
+		if err == nil && t.kind == record.KindSecret && s.cfg.Core.Reads.IsWitness(s.namespace) {
+			err = fault.New(fault.Sealed, "a witness cannot watch the secrets of its group").WithHint("list a server of another member first")
+		}
 		if err == nil && (t.GetKind() == "service" || t.GetKind() == kindInstances) {
 			t.origin, err = call.Visitor.Origin(s.cfg.Views.View(), s.namespace.Service(t.names[0].stored))
 		}
@@ -107,7 +110,7 @@ func (t *target) parseFor(v *core.Visitor, region string) error {
 	switch {
 	case v == nil:
 		return t.parse(region)
-	case t.GetKind() == "secret":
+	case t.GetKind() == "secret" && !v.Secrets:
 		return failover.Refuse(v.Region, "a secret cannot fail over to another region")
 	case v.Region == "" && t.GetExpandRegion() && strings.Contains(strings.Join(t.GetNames(), " "), regionPlaceholder):
 		return failover.Refuse("", "a name contains %s", regionPlaceholder)

@@ -4,7 +4,9 @@ package scenario
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
@@ -26,7 +28,7 @@ kind: role
 name: application
 regions: [dc2]
 rules:
-  - {verbs: ["*"], kinds: [config, flag, service, instance, kv, lease]}
+  - {verbs: ["*"], kinds: [config, flag, service, instance, kv, lease, secret]}
 ---
 kind: binding
 name: application
@@ -55,10 +57,12 @@ func startSingle(t *testing.T, binary, name string) *region {
 	n := &node{name: "n1", grpc: listen["grpc"], http: listen["http"], config: r.path("n1.json")}
 	r.nodes = []*node{n}
 	r.run(t, "", "region", "init", "--out", r.path("identity"), "--name", name)
+	must(t, os.WriteFile(r.path("secrets.key"), []byte(base64.StdEncoding.EncodeToString([]byte(rand.Text() + rand.Text())[:32])), 0o600))
 	must(t, os.WriteFile(n.config, []byte(encode(object{
 		"region": name, "node": n.name, "data-dir": r.path("data"), "members": object{n.name: listen["raft"]}, "listen": listen,
 		"tls":       object{"cert": r.path("node.pem"), "key": r.path("node.key"), "client-ca": r.path("ca.pem")},
 		"operators": []string{"ops"}, "identity": object{"dir": r.path("identity")}, "federation": object{"host-group": true},
+		"secrets": object{"key": r.path("secrets.key")},
 	})), 0o600))
 	r.start(t, n, "--bootstrap")
 	r.tls = &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{operator}, MinVersion: tls.VersionTLS13}

@@ -74,9 +74,8 @@ func (r *Response) Err() error {
 	return &endpoint.Error{Status: r.Status, Text: text}
 }
 
-// Do returns the response of the first server that is available, or else that of the last one that
-// responded. Without any response, the error is of kind Unavailable or OutcomeUnknown.
-func (s *Servers) Do(ctx context.Context, r Request) (last *Response, _ error) {
+// InRegion is Do without other regions.
+func (s *Servers) InRegion(ctx context.Context, r Request) (last *Response, _ error) {
 	r.Idempotent = r.Idempotent || r.Method == http.MethodGet
 	failure := fault.New(fault.Unavailable, "no server is known yet")
 	for _, to := range s.candidates() {

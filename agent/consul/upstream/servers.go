@@ -6,6 +6,7 @@
 //	I1 only a request with the agent's own credential carries its token or its client certificate
 //	I2 a request that may have been applied is sent again only if it is idempotent
 //	I3 a token never leaves the host without TLS, and no error contains a token or a query string
+//	I4 a server of another region gets a request only after it has confirmed that it has the same keys
 //
 // Servers is safe for concurrent use.
 package upstream
@@ -38,6 +39,11 @@ type Config struct {
 	// Addresses are the HTTP addresses. If there are none, Discover finds them.
 	Addresses []string
 	Discover  func(context.Context) ([]string, error)
+	// Region is the name of the agent's region, and Others are the HTTP addresses of servers in other regions.
+	// If there are none, DiscoverOthers finds them. It can be nil.
+	Region         string
+	Others         []string
+	DiscoverOthers func(context.Context) []string
 	// TLS is nil for plain HTTP. Its certificate is that of the agent.
 	TLS *tls.Config
 	// Token returns the token of the agent. It is nil if there is none.
@@ -56,6 +62,8 @@ type Servers struct {
 	mu   sync.Mutex
 	list []*server // the preferred one first
 	down bool
+	// others are the servers of other regions.
+	others []string
 }
 
 // server is one address until it fails a probe. That ends its context, and thereby its blocking queries.
@@ -73,7 +81,7 @@ func newServer(address string) *server {
 
 // New returns the servers. It does not connect.
 func New(cfg Config) *Servers {
-	s := &Servers{cfg: cfg, own: newTransport(cfg.TLS), clients: newTransport(cfg.TLS)}
+	s := &Servers{cfg: cfg, own: newTransport(cfg.TLS), clients: newTransport(cfg.TLS), others: cfg.Others}
 	if c := s.clients.TLSClientConfig; c != nil {
 		c.Certificates, c.GetClientCertificate, c.ClientSessionCache = nil, nil, nil
 	}

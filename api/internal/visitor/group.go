@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/global/failover"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -16,16 +17,18 @@ import (
 // catchUpTimeout is how long a replica may take to confirm that it can serve. Clients wait longer for the answer.
 const catchUpTimeout = time.Second
 
-// GroupState answers failover.NamespaceHeader. It is empty unless this region has the same keys in that namespace as the client's.
+// GroupState answers failover.NamespaceHeader. It is empty unless this region has the same keys, or secrets, in that namespace
+// as the client's.
 func (v *Visit) GroupState(ctx context.Context, header string) string {
-	tenant, namespace, _ := strings.Cut(header, "/")
+	tenant, rest, _ := strings.Cut(header, "/")
+	namespace, secrets := strings.CutSuffix(rest, failover.SecretsSuffix)
 	ns := registry.NamespaceOf(tenant, namespace)
-	if !v.sharesKeys(ns) {
+	if !secrets && !v.sharesKeys(ns) || secrets && !v.sharesSecrets(ns) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if v.guard.CatchUp(ctx, ns) != nil {
+	if v.guard.CatchUp(ctx, ns) != nil || secrets && !v.guard.Decrypts(ctx, ns) {
 		return failover.Waiting
 	}
 	return failover.Serving
@@ -41,23 +44,70 @@ func (v *Visit) checkKeys(request any) error {
 	return nil
 }
 
+// CheckConsul rejects a request to the Consul API unless it is about the keys or sessions of a shared group.
+func (v *Visit) CheckConsul(path string, ns registry.NamespaceKey) error {
+	if v.foreign() && (!failover.ConsulInGroup(path) || !v.sharesKeys(ns)) {
+		return v.regional("this call")
+	}
+	return nil
+}
+
+// checkSecrets is checkKeys for secrets and certificates. A watch has the revisions of this region.
+func (v *Visit) checkSecrets(request any, r failover.Scoped) error {
+	if v.Visitor.Secrets = v.sharesSecrets(registry.NamespaceOf(r.GetTenant(), r.GetNamespace())); !v.Visitor.Secrets {
+		return v.regional("this call")
+	}
+	v.grouped = true
+	v.adaptSeen(request)
+	return nil
+}
+
+// checkSubscription decides whether a stream can announce secrets. If only other regions can, the client has to try those.
+func (v *Visit) checkSubscription(r *pb.SubscribeRequest, ns registry.NamespaceKey) error {
+	if !slices.ContainsFunc(r.GetTargets(), func(t *pb.SubscribeTarget) bool { return t.GetKind() == "secret" }) {
+		return nil
+	}
+	v.Visitor.Secrets = v.sharesSecrets(ns)
+	if group, _ := v.groupOf(ns); group != nil && !v.Visitor.Secrets && allowsAny(v.principal, ns, record.KindSecret) {
+		return failover.Refuse(v.Visitor.Region, "region %s does not store the secrets of namespace %q", v.guard.Region, ns.Namespace)
+	}
+	return nil
+}
+
 // sharesKeys reports whether a group stores a namespace, and has this region and the client's as members.
 func (v *Visit) sharesKeys(ns registry.NamespaceKey) bool {
+	group, self := v.groupOf(ns)
+	return slices.Contains(group.GetMembers(), self) &&
+		(allowsAny(v.principal, ns, record.KindKV) || allowsAny(v.principal, ns, access.KindLease))
+}
+
+// sharesSecrets is sharesKeys for secrets and certificates. It is true in a witness only for its own clients, which must look elsewhere.
+func (v *Visit) sharesSecrets(ns registry.NamespaceKey) bool {
+	group, self := v.groupOf(ns)
+	return slices.Contains(group.GetMembers(), self) && (registry.HoldsKeys(group, self) || !v.foreign()) &&
+		allowsAny(v.principal, ns, record.KindSecret, record.KindCertificate)
+}
+
+// groupOf returns the group that stores a namespace if the client's region is a member, and the ID of this region.
+func (v *Visit) groupOf(ns registry.NamespaceKey) (_ *pb.Group, self string) {
+	if v.guard.GroupOf == nil {
+		return nil, ""
+	}
 	view := v.guard.View()
 	tenant, namespace, ok := view.NamespaceIDs(ns.Tenant, ns.Namespace)
-	if !ok || v.guard.GroupOf == nil {
-		return false
+	if !ok {
+		return nil, ""
 	}
 	group, ok := v.guard.GroupOf(tenant, namespace)
-	if !ok || !allowsAny(v.principal, ns, record.KindKV) && !allowsAny(v.principal, ns, access.KindLease) {
-		return false
+	if !ok {
+		return nil, ""
 	}
-	member := func(id [16]byte) bool { return slices.Contains(group.GetMembers(), hex.EncodeToString(id[:])) }
 	if v.foreign() {
-		if from, known := view.RegionNamed(v.Visitor.Region); v.Visitor.Region == "" || !known || !member(from.ID) {
-			return false
+		from, known := view.RegionNamed(v.Visitor.Region)
+		if v.Visitor.Region == "" || !known || !slices.Contains(group.GetMembers(), hex.EncodeToString(from.ID[:])) {
+			return nil, ""
 		}
 	}
-	self, _ := view.RegionAt(record.ScopeRegion)
-	return member(self.ID)
+	here, _ := view.RegionAt(record.ScopeRegion)
+	return group, hex.EncodeToString(here.ID[:])
 }

@@ -1,5 +1,5 @@
 // Package visitor limits a client that has failed over from another region to federated records,
-// and to the keys of a group that both regions are members of.
+// and to the keys, secrets and certificates of a group that both regions are members of.
 // The client asks for these limits with a header. They prevent mistakes, and grant no access.
 //
 // A Guard is safe for concurrent use. A Visit belongs to one call.
@@ -34,6 +34,8 @@ type Guard struct {
 	GroupOf func(tenant, namespace uint32) (*pb.Group, bool)
 	// CatchUp waits until this server has every acknowledged write to the keys of a namespace.
 	CatchUp func(context.Context, registry.NamespaceKey) error
+	// Decrypts reports whether this server can decrypt the secrets of a namespace.
+	Decrypts func(context.Context, registry.NamespaceKey) bool
 }
 
 // Visit is a call that has failover.Header.
@@ -46,8 +48,8 @@ type Visit struct {
 	guard     *Guard
 	principal *access.Principal
 	revisions bool
-	// keys is set for a call about keys, leases or locks.
-	keys bool
+	// grouped is set for a call about data that only the members of a group have in common.
+	grouped bool
 }
 
 // Begin classifies a call by its headers. The principal is anonymous if authentication has failed.

@@ -39,7 +39,7 @@ func (s *stream) SendHeader(md metadata.MD) error {
 func (s *stream) SendMsg(m any) error {
 	s.announce()
 	regional := func(e *pb.Event) bool { return !exchanged(e.GetKind()) }
-	if w, ok := m.(*pb.WatchResponse); ok && s.visit.foreign() && slices.ContainsFunc(w.GetEvents(), regional) {
+	if w, ok := m.(*pb.WatchResponse); ok && s.visit.foreign() && !s.visit.grouped && slices.ContainsFunc(w.GetEvents(), regional) {
 		w = proto.CloneOf(w)
 		w.Events, m = slices.DeleteFunc(w.Events, regional), w
 	}

@@ -29,7 +29,8 @@ func (v *Visit) CheckMethod(method string) error {
 	if !v.foreign() {
 		return nil
 	}
-	if v.keys = failover.InGroup(method); !v.keys && !failover.Allows(method, v.revisions) {
+	secrets := strings.HasPrefix(method, "/"+pb.SecretService_ServiceDesc.ServiceName+"/") // CheckRequest decides
+	if v.grouped = failover.InGroup(method); !v.grouped && !secrets && !failover.Allows(method, v.revisions) {
 		return v.regional("this call")
 	}
 	return nil
@@ -41,7 +42,10 @@ func (v *Visit) CheckRequest(request any) error {
 	if !v.foreign() {
 		return nil
 	}
-	if v.keys {
+	if r := failover.Secrets(request); r != nil {
+		return v.checkSecrets(request, r)
+	}
+	if v.grouped {
 		return v.checkKeys(request)
 	}
 	if r, ok := request.(interface{ GetAllNamespaces() bool }); ok && r.GetAllNamespaces() {
@@ -77,6 +81,9 @@ func (v *Visit) checkScope(request any) error {
 		return nil
 	case *pb.SubscribeRequest:
 		scope = append(scope, registry.NamespaceOf(r.GetTenant(), r.GetNamespace()))
+		if err := v.checkSubscription(r, scope[0]); err != nil {
+			return err
+		}
 	case *pb.WatchRequest:
 		if r.GetKind() == pb.Kind_KIND_UNSPECIFIED || exchanged(r.GetKind()) {
 			scope = append(scope, registry.NamespaceOf(r.GetTenant(), r.GetNamespace()))
@@ -118,14 +125,14 @@ func (v *Visit) checkNamespace(ns registry.NamespaceKey) error {
 
 // reaches reports whether the caller may use any federated record in a namespace.
 func (v *Visit) reaches(ns registry.NamespaceKey) bool {
-	return allowsAny(v.principal, ns, append(record.PlacedKinds(), record.KindInstance)...)
+	return v.Visitor.Secrets || allowsAny(v.principal, ns, append(record.PlacedKinds(), record.KindInstance)...)
 }
 
 func allowsAny[K access.Thing](p *access.Principal, ns registry.NamespaceKey, kinds ...K) bool {
 	for _, kind := range kinds {
 		for _, verb := range []access.Verb{
 			access.VerbGet, access.VerbList, access.VerbWatch, access.VerbDiscover, access.VerbCreate, access.VerbPut, access.VerbDelete,
-			access.VerbHeartbeat,
+			access.VerbHeartbeat, access.VerbReveal,
 		} {
 			r := core.On(verb, kind, ns.Tenant, ns.Namespace, "")
 			r.Match = access.MatchAny
@@ -152,7 +159,7 @@ func (v *Visit) pageMark() string { return v.guard.Region + "~" }
 
 // MarkResponse binds the page token of a response to this region.
 func (v *Visit) MarkResponse(response any) {
-	if !v.foreign() || v.keys {
+	if !v.foreign() || v.grouped {
 		return
 	}
 	if r, ok := response.(interface{ GetNextPageToken() string }); ok && r.GetNextPageToken() != "" {

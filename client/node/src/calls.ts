@@ -2,7 +2,6 @@
 import { randomUUID } from "node:crypto";
 import { abortError, abortable, backoffMs, onAbort, pause } from "./abort.js";
 import { checkDuration } from "./arguments.js";
-import { aboutKeys } from "./detour.js";
 import { SuperClusterError, toError } from "./errors.js";
 import { parseQuietly, type PlainObject } from "./json.js";
 import { asObject } from "./protocol.js";
@@ -100,7 +99,7 @@ export class Calls {
     const { transport } = this;
     const count = transport.servers.length;
     const federated = mayFailOver(call.path);
-    const detour = aboutKeys(call.path) ? transport.detour : undefined;
+    const detour = transport.detourOf(call.path);
     let turn = transport.first(federated);
     let index = turn;
     let regional = !federated && transport.regions.several() ? "this call cannot fail over to another region" : "";

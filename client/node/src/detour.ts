@@ -1,4 +1,4 @@
-// Sends keys, leases and locks to another member of the group that stores their namespace.
+// Sends keys, locks and secrets to another member of the group that stores their namespace.
 import type { Regions } from "./regions.js";
 
 export const NAMESPACE_HEADER = "x-failover-namespace";
@@ -13,6 +13,10 @@ type Ask = (index: number) => Promise<string | undefined>;
 
 export function aboutKeys(path: string): boolean {
   return /^\/api\/v1\/(kv\/|lease|lock)/.test(path);
+}
+
+export function aboutSecrets(path: string): boolean {
+  return path.startsWith("/api/v1/secrets/");
 }
 
 export class Detour {

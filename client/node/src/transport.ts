@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { abortError, abortable, onAbort, pause } from "./abort.js";
 import { isLoopback, secureContext, type TlsOptions } from "./credentials.js";
-import { Detour, GROUP_HEADER, NAMESPACE_HEADER } from "./detour.js";
+import { aboutKeys, aboutSecrets, Detour, GROUP_HEADER, NAMESPACE_HEADER } from "./detour.js";
 import { SuperClusterError, invalid, toError, wrap, type ErrorKind } from "./errors.js";
 import { SUBSCRIBE_PATH, parseError } from "./protocol.js";
 import { FAILOVER_HEADER, Regions, splitRegion } from "./regions.js";
@@ -39,6 +39,8 @@ export interface Exchange {
   background?: boolean;
   /** Asks whether the server has the keys of the namespace, and receives its answer. */
   onGroup?: (state: string) => void;
+  /** Follows the namespace in that question. */
+  suffix?: string;
   /** Called when the request may have reached the server. */
   onSent?: () => void;
   /** Called for a successful response. The function that it returns receives the body. */
@@ -70,9 +72,11 @@ export class Transport {
   /** The index of the server to try first. Staying on one server lets a client read its own writes. */
   preferred = 0;
   readonly regions: Regions;
-  /** The tenant and namespace of the keys, leases and locks. */
+  /** The tenant and namespace of the keys, leases, locks and secrets. */
   namespace = "default/default";
   readonly detour: Detour;
+  /** A witness has the keys, but no secrets. */
+  readonly #secrets: Detour;
   #probing = false;
   readonly #closed = new AbortController();
   readonly #token: (() => Promise<string>) | undefined;
@@ -84,7 +88,8 @@ export class Transport {
     const names = entries.map(({ region }) => region);
     this.servers = parseServers(entries.map(({ url }) => url));
     this.regions = new Regions(this.servers, names);
-    this.detour = new Detour(this.regions, this.servers.length, (index) => this.#ask(index));
+    this.detour = new Detour(this.regions, this.servers.length, (index) => this.#ask(index, ""));
+    this.#secrets = new Detour(this.regions, this.servers.length, (index) => this.#ask(index, "/secrets"));
     this.#token = token;
     const secure = this.servers[0]?.protocol === "https:";
     if (tls !== undefined) {
@@ -145,14 +150,20 @@ export class Transport {
     this.#probing = false;
   }
 
-  /** Asks a server whether it has the keys of the namespace. It gets only the name. */
-  async #ask(index: number): Promise<string | undefined> {
+  /** Returns the detour of a call that another member of a group may serve. */
+  detourOf(path: string): Detour | undefined {
+    if (aboutSecrets(path)) return this.#secrets;
+    return aboutKeys(path) ? this.detour : undefined;
+  }
+
+  /** Asks a server whether it has the keys or secrets of the namespace. It gets only the name. */
+  async #ask(index: number, suffix: string): Promise<string | undefined> {
     let state: string | undefined;
     const path = "/api/v1/tenants?page_size=1&read.consistency=CONSISTENCY_LOCAL";
     const limits = { signal: this.#closed.signal, responseMs: PROBE_MS, silenceMs: PROBE_MS, background: true };
     const onGroup = (answer: string) => (state = answer);
     try {
-      await this.exchange(index, { method: "GET", path, onGroup, onResponse: () => () => {}, ...limits });
+      await this.exchange(index, { method: "GET", path, onGroup, suffix, onResponse: () => () => {}, ...limits });
     } catch {
       // An error can have the answer too.
     }
@@ -168,7 +179,7 @@ export class Transport {
     const server = this.servers[index] as URL;
     const headers: http.OutgoingHttpHeaders = { "user-agent": "supercluster-node" };
     if (region) headers[FAILOVER_HEADER] = region;
-    if (exchange.onGroup) headers[NAMESPACE_HEADER] = this.namespace;
+    if (exchange.onGroup) headers[NAMESPACE_HEADER] = this.namespace + (exchange.suffix ?? "");
     if (token) headers.authorization = `Bearer ${token}`;
     if (exchange.body !== undefined) headers["content-type"] = "application/json";
     const request = (server.protocol === "https:" ? https : http).request(server, {

@@ -1,4 +1,4 @@
-//! Sends keys, leases and locks to another member of the group that stores their namespace.
+//! Sends keys, locks and secrets to another member of the group that stores their namespace.
 
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
@@ -20,10 +20,18 @@ enum Rank {
     Own,
 }
 
+/// What a call is about. A witness has the keys, but no secrets.
+#[derive(Clone, Copy)]
+pub(crate) enum Data {
+    Keys,
+    Secrets,
+}
+
 pub(crate) struct Detour {
     /// `TENANT/NAMESPACE`.
     namespace: String,
-    state: Mutex<State>,
+    keys: Mutex<State>,
+    secrets: Mutex<State>,
 }
 
 struct State {
@@ -36,36 +44,44 @@ struct State {
 
 impl Detour {
     pub fn new(namespace: String) -> Self {
-        Self { namespace, state: Mutex::new(State { server: None, survives: false, due: Instant::now() }) }
+        let state = || Mutex::new(State { server: None, survives: false, due: Instant::now() });
+        Self { namespace, keys: state(), secrets: state() }
     }
 
-    pub fn survives(&self) -> bool {
-        lock(&self.state).survives
+    pub fn survives(&self, data: Data) -> bool {
+        lock(self.state(data)).survives
+    }
+
+    fn state(&self, data: Data) -> &Mutex<State> {
+        match data {
+            Data::Keys => &self.keys,
+            Data::Secrets => &self.secrets,
+        }
     }
 }
 
 impl Transport {
     /// Returns the server for an attempt, and checks in the background whether the own region is back.
-    pub fn choose(self: &Arc<Self>, own: usize) -> usize {
-        let mut state = lock(&self.detour.state);
+    pub fn choose(self: &Arc<Self>, data: Data, own: usize) -> usize {
+        let mut state = lock(self.detour.state(data));
         if state.server.is_some() && Instant::now() >= state.due {
             state.due = Instant::now() + CONNECT_TIMEOUT;
             let transport = self.clone();
-            let _ = spawn("survey", move || transport.survey(CONNECT_TIMEOUT)); // a later call tries again
+            let _ = spawn("survey", move || transport.survey(data, CONNECT_TIMEOUT)); // a later call tries again
         }
         state.server.unwrap_or(own)
     }
 
     /// Asks all servers, and chooses the best. Among equals, it prefers the one in use.
-    pub fn survey(self: &Arc<Self>, limit: Duration) {
+    pub fn survey(self: &Arc<Self>, data: Data, limit: Duration) {
         if !self.regions.may_span() {
             return;
         }
-        let (used, end) = (lock(&self.detour.state).server, Instant::now() + limit.min(CONNECT_TIMEOUT));
+        let (used, end) = (lock(self.detour.state(data)).server, Instant::now() + limit.min(CONNECT_TIMEOUT));
         let (sender, answers) = mpsc::channel();
         let ask = |&server: &usize| {
             let (transport, sender) = (self.clone(), sender.clone());
-            spawn("survey", move || drop(sender.send((server, transport.ask(server))))).is_ok()
+            spawn("survey", move || drop(sender.send((server, transport.ask(data, server))))).is_ok()
         };
         let mut pending: Vec<_> = (0..self.servers.len()).filter(ask).collect();
         let (mut best, mut chosen, mut survives) = (Rank::Useless, None, false);
@@ -93,11 +109,11 @@ impl Transport {
             return; // the caller's deadline says nothing about the servers
         }
         let server = chosen.filter(|_| matches!(best, Rank::OtherWaiting | Rank::OtherServing));
-        *lock(&self.detour.state) = State { server, survives, due: Instant::now() + INTERVAL };
+        *lock(self.detour.state(data)) = State { server, survives, due: Instant::now() + INTERVAL };
     }
 
     /// Returns what a server says about the group: `serving`, `waiting` or nothing. It sends only the namespace's name.
-    fn ask(&self, server: usize) -> Option<String> {
+    fn ask(&self, data: Data, server: usize) -> Option<String> {
         let url = format!("{}/api/v1/tenants?page_size=1&read.consistency=CONSISTENCY_LOCAL", self.servers[server]);
         // A server that is known to be in the own region gets no introduction otherwise.
         let region = self.regions.header(&self.servers, server).unwrap_or_else(|| "first".into());
@@ -105,7 +121,8 @@ impl Transport {
         if let Some(token) = &self.token {
             request = request.header("Authorization", format!("Bearer {}", token.read().ok()?));
         }
-        let request = request.header(NAMESPACE_HEADER, &self.detour.namespace);
+        let suffix = if matches!(data, Data::Secrets) { "/secrets" } else { "" };
+        let request = request.header(NAMESPACE_HEADER, format!("{}{suffix}", self.detour.namespace));
         let reply = request.config().timeout_global(Some(CONNECT_TIMEOUT)).build().call().ok()?;
         let header = |name| reply.headers().get(name).and_then(|value| value.to_str().ok());
         let verdict = header(crate::regions::HEADER).filter(|verdict| verdict.contains(' '))?;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use ureq::http::Method;
 
+use crate::detour::Data;
 use crate::keys::{bytes, number};
 use crate::lease::Keeper;
 use crate::persist::is_temporary;
@@ -117,7 +118,7 @@ impl LockWatch {
             let (server, response) = match self.stream.take() {
                 Some((server, response)) => (server, Ok(response)),
                 None => {
-                    let server = transport.choose(transport.regions.first(false));
+                    let server = transport.choose(Data::Keys, transport.regions.first(false));
                     let agent = self.lease.as_ref().map_or_else(|| transport.connections.shared(), |l| l.agent.clone());
                     (server, transport.send(&agent, server, &self.call, SILENCE, None).map_err(|failed| failed.error))
                 }
@@ -136,7 +137,7 @@ impl LockWatch {
             }
             if !established || start.elapsed() < SILENCE {
                 transport.regions.after(server, false);
-                transport.survey(SILENCE);
+                transport.survey(Data::Keys, SILENCE);
             }
             transport.pause(random::backoff(usize::min(failures, 3)))?;
         }

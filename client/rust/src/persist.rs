@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use ureq::http::Method;
 
+use crate::detour::Data;
 use crate::lease::Keeper;
 use crate::subscriptions::Core;
 use crate::transport::{Call, MAX_RESPONSE};
@@ -45,7 +46,7 @@ impl<'a> Persist<'a> {
         let (count, mut failures, mut slow) = (transport.servers.len(), 0, 0);
         let left = || self.total.saturating_sub(start.elapsed());
         loop {
-            let (server, sent) = (transport.choose(transport.regions.first(false)), Instant::now());
+            let (server, sent) = (transport.choose(Data::Keys, transport.regions.first(false)), Instant::now());
             let limit = (self.patience * (1 << (slow / count).min(3))).min(left()).max(Duration::from_millis(1));
             let error = match self.attempt(call, server, limit) {
                 Ok(reply) => return Ok(reply),
@@ -59,7 +60,7 @@ impl<'a> Persist<'a> {
             transport.regions.after(server, false);
             failures += 1;
             slow += usize::from(sent.elapsed() >= limit);
-            transport.survey(left());
+            transport.survey(Data::Keys, left());
             transport.pause(if failures % count == 0 { random::backoff(1).min(left()) } else { Duration::ZERO })?;
         }
     }

@@ -12,7 +12,7 @@ use ureq::http::{Method, Request, Uri};
 use ureq::{Agent, BodyReader, Timeout};
 
 use crate::connections::Connections;
-use crate::detour::Detour;
+use crate::detour::{Data, Detour};
 use crate::regions::{self, Regions};
 use crate::sync::Monitor;
 use crate::token::Token;
@@ -46,9 +46,12 @@ impl Call {
         self.path == "subscribe" || self.path.starts_with("config/")
     }
 
-    /// Whether another member of a group may serve the call.
-    fn about_keys(&self) -> bool {
-        ["kv/", "lease", "lock"].iter().any(|prefix| self.path.starts_with(prefix))
+    /// Returns what the call is about, if another member of a group may serve it.
+    fn in_group(&self) -> Option<Data> {
+        if self.path.starts_with("secrets/") {
+            return Some(Data::Secrets);
+        }
+        ["kv/", "lease", "lock"].iter().any(|prefix| self.path.starts_with(prefix)).then_some(Data::Keys)
     }
 }
 
@@ -235,9 +238,9 @@ impl Transport {
         let stall = window.min(limits.total) / sharing as u32;
         let (mut turn, mut attempts, mut last) = (self.regions.first(federated), 0, None::<Error>);
         let (mut recovering, mut refusal) = (false, String::new());
-        let keys = call.about_keys();
+        let grouped = call.in_group();
         loop {
-            let server = if keys { self.choose(turn) } else { turn };
+            let server = grouped.map_or(turn, |data| self.choose(data, turn));
             let attempt = self.send(&self.connections.shared(), server, call, stall, Some(left()));
             let failed = match attempt.and_then(|mut r| Ok(read(&mut r).map_err(|e| r.redact(e))?)) {
                 Ok(value) => {
@@ -255,7 +258,7 @@ impl Transport {
                 recovering |= failed.refused && failed.error.kind != ErrorKind::Sealed;
             }
             let again = failed.error.kind.is_retryable() || failed.tls && attempts < count;
-            if !again && !failed.tls && !keys && self.regions.foreign(server) {
+            if !again && !failed.tls && grouped.is_none() && self.regions.foreign(server) {
                 self.answered(server, federated);
                 // Another region may not know the request ID.
                 return Err(last.filter(|earlier| earlier.kind == ErrorKind::OutcomeUnknown).unwrap_or(failed.error));
@@ -275,8 +278,8 @@ impl Transport {
             let mut pause = Duration::ZERO;
             if again {
                 turn = self.regions.after(turn, federated);
-                if keys {
-                    self.survey(left());
+                if let Some(data) = grouped {
+                    self.survey(data, left());
                 }
                 if round_over && !final_round {
                     pause = random::backoff((attempts / count - 1).min(3)).max(failed.retry_after);
@@ -288,7 +291,8 @@ impl Transport {
             }
             let expired = start.elapsed() >= window.min(limits.total);
             if closed || !again || expired || final_round {
-                if refusal.is_empty() && !federated && self.regions.several() && !(keys && self.detour.survives()) {
+                let survives = grouped.is_some_and(|data| self.detour.survives(data));
+                if refusal.is_empty() && !federated && self.regions.several() && !survives {
                     refusal = "this call cannot fail over to another region".into();
                 }
                 let unanswered = matches!(error.kind, ErrorKind::Unavailable | ErrorKind::OutcomeUnknown);

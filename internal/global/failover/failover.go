@@ -3,6 +3,7 @@
 package failover
 
 import (
+	"cmp"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -18,13 +19,15 @@ const (
 	NamespaceHeader = "x-failover-namespace"
 	// GroupHeader is in the response if it has, because both regions are members of the namespace's group.
 	GroupHeader = "x-failover-group"
+	// SecretsSuffix follows the value of NamespaceHeader to ask about secrets and certificates, which a witness lacks.
+	SecretsSuffix = "/secrets"
 )
 
 // The values of GroupHeader.
 const (
 	// Serving means that the server has just reached the leader of the group.
 	Serving = "serving"
-	// Waiting means that it has not.
+	// Waiting means that it has not, or cannot decrypt the secrets that the client asks about.
 	Waiting = "waiting"
 )
 
@@ -96,6 +99,25 @@ func Split(entry string) (region, address string) {
 		return region, address
 	}
 	return "", entry
+}
+
+// ByRegion divides a server list into the addresses of its first region, and the others. An address without a name belongs to
+// the region before it.
+func ByRegion(entries []string) (first string, own, others []string) {
+	region := ""
+	for i, entry := range entries {
+		name, address := Split(entry)
+		region = cmp.Or(name, region)
+		if i == 0 {
+			first = region
+		}
+		if region == first {
+			own = append(own, address)
+		} else {
+			others = append(others, address)
+		}
+	}
+	return first, own, others
 }
 
 // refusalField marks a refusal.

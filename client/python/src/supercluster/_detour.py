@@ -1,4 +1,4 @@
-"""Sends keys, leases and locks to another member of the group that stores their namespace."""
+"""Sends keys, locks and secrets to another member of the group that stores their namespace."""
 
 from __future__ import annotations
 
@@ -23,6 +23,10 @@ Ask = Callable[[int], str | None]
 
 def about_keys(path: str) -> bool:
     return path.startswith(("/api/v1/kv/", "/api/v1/lease", "/api/v1/lock"))
+
+
+def about_secrets(path: str) -> bool:
+    return path.startswith("/api/v1/secrets/")
 
 
 class Detour:

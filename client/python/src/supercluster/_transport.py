@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 from ._background import Thread
 from ._connection import FAILURES, Connection, HandshakeError, Server
 from ._credentials import TLS
-from ._detour import SURVEY_TIMEOUT, Detour, about_keys
+from ._detour import SURVEY_TIMEOUT, Ask, Detour, about_keys, about_secrets
 from ._regions import Regions, may_fail_over
 from .errors import (
     ClosedError,
@@ -94,8 +94,9 @@ class Transport:
         self.writes = 0
         """The number of successful writes."""
         self.namespace = "default/default"
-        """The tenant and namespace of the keys, leases and locks."""
+        """The tenant and namespace of the keys, leases, locks and secrets."""
         self.detour = Detour(self.regions)
+        self._secrets = Detour(self.regions)  # A witness has the keys, but no secrets.
         self._token = token
         self._tls = tls
         self._closed = threading.Event()
@@ -145,15 +146,18 @@ class Transport:
         self._probing.release()
         return self.regions.away is not None and self._probing.acquire(blocking=False)
 
-    def ask(self, index: int) -> str | None:
+    def ask(self, index: int, suffix: str = "") -> str | None:
         """Ask a server whether it has the keys of the namespace. It gets only the name."""
         connection = self.connect(self.servers[index])
         try:
-            return connection.ask(self.namespace, self.token(), SURVEY_TIMEOUT)
+            return connection.ask(self.namespace + suffix, self.token(), SURVEY_TIMEOUT)
         except SuperClusterError:  # There is no token, which the call itself reports.
             return None
         finally:
             self.release(connection)
+
+    def _ask_about_secrets(self, index: int) -> str | None:
+        return self.ask(index, "/secrets")
 
     def token(self) -> str:
         return self._token() if self._token else ""
@@ -207,10 +211,12 @@ class Transport:
         sealed: SealedError | None = None
         recovering, refusal, federated = False, "", may_fail_over(path)
         turn, failures, handshakes, slow = self.first(federated), 0, 0, 0
-        connection, keys = None, about_keys(path)
+        connection, grouped = None, about_keys(path) or about_secrets(path)
+        detour = self._secrets if about_secrets(path) else self.detour
+        ask: Ask = self._ask_about_secrets if about_secrets(path) else self.ask
         while not self._closed.is_set():
             token = self.token()
-            index = self.detour.choose(turn, self.ask) if keys else turn
+            index = detour.choose(turn, ask) if grouped else turn
             server = self.servers[index]
             connection = self.connect(server) if connection else self._pooled(server)
             reused, answered = connection.used, False
@@ -246,13 +252,13 @@ class Transport:
             else:
                 recovering |= not lost and error.retryable and error is not sealed
             if not (error.retryable or (isinstance(error, HandshakeError) and handshakes < count)):
-                if self.regions.foreign(index) and not keys:
+                if self.regions.foreign(index) and not grouped:
                     self.answered(index, federated)
                     error = unknown or error  # Another region may not know the request ID.
                 break
             self.current = turn = self.regions.after(turn, federated)
-            if keys:
-                self.detour.survey(self.ask, min(SURVEY_TIMEOUT, deadline - time.monotonic()))
+            if grouped:
+                detour.survey(ask, min(SURVEY_TIMEOUT, deadline - time.monotonic()))
             if failures % count == 0:
                 # A server stays sealed until an operator acts, so only the others are waited for.
                 if (sealed and not recovering) or last_round():
@@ -270,7 +276,7 @@ class Transport:
             error = sealed
         if unknown and error.kind not in _CONCLUSIVE:
             error = unknown
-        if not (refusal or federated or (keys and self.detour.survives)) and self.regions.several():
+        if not (refusal or federated or (grouped and detour.survives)) and self.regions.several():
             refusal = "this call cannot fail over to another region"
         if error.kind in ("unavailable", "outcome-unknown") and refusal not in error.message:
             error.message += f"; {refusal}"

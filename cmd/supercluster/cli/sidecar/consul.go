@@ -6,7 +6,9 @@ import (
 	"os"
 	"os/signal"
 	"reflect"
+	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -22,6 +24,7 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
+	"supercluster/internal/global/failover"
 	"supercluster/internal/telemetry"
 )
 
@@ -46,7 +49,8 @@ func (c *consulFlags) add(cmd *cobra.Command) {
 	f.StringVar(&c.HTTP, "http", "", "(Consul) addresses of the API, separated by spaces, or off (default 127.0.0.1:8500)")
 	f.StringVar(&c.DNS, "dns", "", "(Consul) addresses of the DNS server, separated by spaces, or off (default 127.0.0.1:8600)")
 	f.BoolVar(&c.clientAddr, "use-client-addr", false, "(Consul) listen on the client_addr and addresses of Consul's files even if they are not on loopback")
-	f.StringSliceVar(&c.HTTPServers, "http-server", nil, "(Consul) HTTP addresses of the servers, as host:port (default: those that --server lists)")
+	f.StringSliceVar(&c.HTTPServers, "http-server", nil,
+		"(Consul) HTTP addresses of the servers, as [REGION=]host:port (default: those that --server lists)")
 	f.StringSliceVar(&c.Recursors, "recursor", nil, "(Consul) DNS server for names outside of the domain consul; repeatable")
 	f.StringVar(&c.DefaultTokenFile, "default-token-file", "", "(Consul) file with the token for requests and DNS queries that have none")
 	f.StringVar(&c.DNSTokenFile, "dns-token-file", "", "(Consul) file with the token for DNS queries (default: the default token)")
@@ -162,6 +166,9 @@ func (r *renderer) consulOptions(c *cli.Client, tel *telemetry.Telemetry) (o con
 		listed, err := c.Cluster.ListServers(ctx, &pb.ListServersRequest{})
 		return listed.GetHttpAddresses(), err
 	}}
+	if region, _, others := failover.ByRegion(settings.Named()); len(others) > 0 {
+		servers.Region, servers.DiscoverOthers = region, func(ctx context.Context) []string { return r.httpAddresses(ctx, others) }
+	}
 	if servers.Token, err = r.app.TokenSource(); err != nil {
 		return o, err
 	}
@@ -176,4 +183,22 @@ func (r *renderer) consulOptions(c *cli.Client, tel *telemetry.Telemetry) (o con
 	}
 	o.Metrics, err = consul.NewMetrics(tel.Meter("agent"))
 	return o, err
+}
+
+// httpAddresses asks some servers for the HTTP addresses of their regions.
+func (r *renderer) httpAddresses(ctx context.Context, servers []string) []string {
+	found := make([][]string, len(servers))
+	var calls sync.WaitGroup
+	for i, server := range servers {
+		calls.Go(func() {
+			_ = r.app.AtServers(server).Connect(func(c *cli.Client) error { // the next request that fails over tries again
+				c.Remark = func(string, ...any) {}
+				listed, err := c.Cluster.ListServers(ctx, &pb.ListServersRequest{})
+				found[i] = listed.GetHttpAddresses()
+				return err
+			})
+		})
+	}
+	calls.Wait()
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(found...))))
 }
