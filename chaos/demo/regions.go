@@ -53,7 +53,7 @@ func (r *regions) in(ctx context.Context, site string, args ...string) (string, 
 }
 
 // start runs three regions and waits until they are ready.
-func (r *regions) start(ctx context.Context) error {
+func (r *regions) start(ctx context.Context, flags ...string) error {
 	ports, err := procs.FreePorts(1)
 	if err != nil {
 		return err
@@ -64,7 +64,8 @@ func (r *regions) start(ctx context.Context) error {
 	}
 	r.admin = fmt.Sprintf("127.0.0.1:%d", ports[0])
 	start := time.Now()
-	server, err := r.group.Start("regions", r.binary, "dev", "--regions", fmt.Sprint(len(sites)), "--port-offset", fmt.Sprint(offset), "--admin", r.admin)
+	args := []string{r.binary, "dev", "--regions", fmt.Sprint(len(sites)), "--port-offset", fmt.Sprint(offset), "--admin", r.admin}
+	server, err := r.group.Start("regions", append(args, flags...)...)
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func (d *demo) run(ctx context.Context, envoy string) error {
 	if envoy == "" {
 		return fmt.Errorf("cannot find Envoy: run `make tools`, or set ENVOY_BIN")
 	}
-	acts := []func(context.Context, string) error{d.firstAct, d.secondAct, d.thirdAct}
+	acts := []func(context.Context, string) error{d.firstAct, d.secondAct, d.thirdAct, d.fourthAct}
 	if d.act < 0 || d.act > len(acts) {
 		return fmt.Errorf("there is no act %d: specify 1 to %d", d.act, len(acts))
 	} else if d.act > 0 {

@@ -65,6 +65,14 @@ func TestQuickStart(t *testing.T) {
 		"\n127.0.0.1\n", "hello from web\n", "proxy edge-1 is ready", "edge-2", "xds:///api: 127.0.0.1:8502 says SERVING", "limit")
 }
 
+func TestSurvival(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
+	script := commands(t, "README.md", "survival") + `echo "now $(supercluster secret get db --field password)"`
+	run(t, "dev --regions 3", script, "failed over: region dc2 answered", "now second")
+}
+
 // The README's request is served by dc1, and by dc2 after dc1 is killed. A route that changes in dc2 then reaches the proxy.
 func TestFailover(t *testing.T) {
 	if testing.Short() {
