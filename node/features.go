@@ -38,7 +38,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	replicas, secretReplication := newSecretReplication(e, keys, peers)
 	controller, drains := newDrains(e, proxies, peers, later, auditLog)
 	runner, stagedRollouts := newRollouts(e, proxies, later)
-	host, hosting := newGroupHost(e, peers, runner, keys, groupServices(e, checker, auditLog, api))
+	host, hosting := newGroupHost(e, peers, runner, keys, groupServices(e, checker, auditLog, api), api)
 	sender, sharedAccess := newSharedAccess(e, peers, host)
 	*later = late{ring: keys.ring, xds: proxies, drains: controller, federation: peers, sharing: sender, replicas: replicas, group: host}
 

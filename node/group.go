@@ -18,6 +18,7 @@ import (
 // newGroupHost creates the host of this server's replica of the group. It is nil without federation.
 func newGroupHost(
 	e env, peers *federation.Federation, runner *rollouts.Runner, keys encryption, services func(group.Base) (group.Services, error),
+	api *pendingAPI,
 ) (*group.Host, feature) {
 	if peers == nil {
 		return nil, feature{}
@@ -28,6 +29,7 @@ func newGroupHost(
 		NeverVotes: roster.Role(c.Role) == roster.Replica, Version: e.version, Etcd: e.etcdURL(),
 		Identity: e.identity, Region: e.region, Views: e.live, Federation: peers, Rollouts: runner, Log: e.log("group"),
 		Ring: keys.ring, Data: keys.data(e), Services: services,
+		ExceedsParent: func(accessor string) bool { return api.server.ExceedsParent(accessor) },
 		Credentials: func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error) {
 			return addCredentials(id, e.identity, c.Node, cfg)
 		},

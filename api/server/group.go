@@ -10,6 +10,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/keyspace"
+	"supercluster/api/vault"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/compat/vaultengines"
 	"supercluster/internal/global/failover"
@@ -101,6 +102,9 @@ func (s *Server) LocateToken(ctx context.Context, secret string, latest bool) (*
 	}
 	return l.Policy(), l.Token, nil
 }
+
+// ExceedsParent reports whether a token of the group has a permission that its parent in this region lacks.
+func (s *Server) ExceedsParent(accessor string) bool { return vault.ExceedsParent(s.logins, accessor) }
 
 // maybeToken reports whether a text is the secret of a token, or this server cannot rule that out.
 func (s *Server) maybeToken(text string) bool {

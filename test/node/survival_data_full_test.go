@@ -255,6 +255,12 @@ func TestSurvival_TokensEndWithTheirParents(t *testing.T) {
 	for _, child := range []string{before.Token, after.Token} {
 		dc2.awaitVault(child, "GET team/data/db", "", "CANARY-new")
 	}
+	dc1.do("delete binding ops")
+	for _, r := range all[:2] {
+		r.awaitVault(after.Token, "GET team/data/db", "", "403")
+	}
+	dc1.apply("{kind: binding, name: ops, roles: [admin], subjects: [{token: ops}]}")
+	dc2.awaitVault(after.Token, "GET team/data/db", "", "CANARY-new")
 	dc1.do("token revoke ops")
 	heir.hasEnded(t)
 	for _, r := range all[:2] {

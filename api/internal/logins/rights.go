@@ -3,6 +3,7 @@ package logins
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"supercluster/api/core"
@@ -129,6 +130,9 @@ func (s *Service) principal(l Located) access.Principal {
 	}
 	p.Tenant, p.Namespace, p.Rights = r.Name.Tenant, r.Name.Namespace, s.Evaluate(r, g).Rights
 	if parent.Token == nil {
+		if strings.HasSuffix(g.GetParentRegion(), rbac.ExceedsParent) {
+			p.Limit = access.LimitTo(access.Principal{})
+		}
 		return p
 	}
 	// Under Vault's rule, a child can exceed its parent, but only while the parent could create it again.

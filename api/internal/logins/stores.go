@@ -2,10 +2,13 @@ package logins
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
 
@@ -130,11 +133,25 @@ func (s *Service) Origin(r *Realm) string {
 // regionalParent returns the parent of a token of the group if that is a token of this region, and whether the token has ended with it.
 func (s *Service) regionalParent(l Located) (parent Located, ended bool) {
 	g := l.GetGrant()
-	if g.GetParentRegion() == "" || l.store == s.cfg.Core || g.GetParentRegion() != s.cfg.Core.Origin() {
+	if g.GetParentRegion() == "" || l.store == s.cfg.Core ||
+		strings.TrimSuffix(g.GetParentRegion(), rbac.ExceedsParent) != s.cfg.Core.Origin() {
 		return parent, false
 	}
 	parent = locateIn(s.cfg.Core, byAccessor(g.GetParent()))
 	return parent, parent.Token == nil || parent.Policy().Ended(parent.Token, time.Now())
+}
+
+// LimitOf returns the realm and the grant of a token of the group, and its parent in this region if that limits it.
+func (s *Service) LimitOf(accessor string) (r *Realm, g *pb.StoredGrant, parent *access.Principal) {
+	l, err := s.WithAccessor(accessor)
+	if err != nil || l.Token == nil {
+		return nil, nil, nil
+	}
+	creator, ended := s.regionalParent(l)
+	if ended || creator.Token == nil || s.principal(l).Limit == nil {
+		return nil, nil, nil
+	}
+	return s.realmOfToken(l), l.GetGrant(), new(s.principal(creator))
 }
 
 // ended is Ended for a token whose first ancestor may have a parent in this region.

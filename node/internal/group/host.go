@@ -56,6 +56,8 @@ type Config struct {
 	// Ring is the key ring of the region, and Data its store with those keys.
 	Ring *keyring.Ring
 	Data transfer.Store
+	// ExceedsParent is that method of the region's API server.
+	ExceedsParent func(accessor string) bool
 	// Services creates those of a replica.
 	Services func(Base) (Services, error)
 	// Credentials adds the identity and the TLS settings of a group to the configuration of its federation.

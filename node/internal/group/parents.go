@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -35,7 +36,20 @@ const (
 // parents are the tokens of this region.
 type parents struct {
 	*rbac.Policy
-	origin string
+	origin  string
+	exceeds func(accessor string) bool
+}
+
+func (h *Host) parents() parents {
+	return parents{h.cfg.Views.View().Policy(), h.cfg.Data.Origin(), h.cfg.ExceedsParent}
+}
+
+// originOf returns the parent_region that a child of one of these tokens should have.
+func (p parents) originOf(t *rbac.Token) string {
+	if p.exceeds(t.Accessor) {
+		return p.origin + rbac.ExceedsParent
+	}
+	return p.origin
 }
 
 // fateOf judges a dependent of a token, which may be nil.
@@ -83,7 +97,7 @@ func (r *replica) endDependents(ctx context.Context, ns registry.NamespaceKey) e
 	if !r.serves(ns) {
 		return nil
 	}
-	all := parents{r.host.cfg.Views.View().Policy(), r.host.cfg.Data.Origin()}
+	all := r.host.parents()
 	space, err := r.engines.Local(ctx, ns)
 	if err != nil {
 		return err
@@ -101,7 +115,7 @@ func (r *replica) endDependents(ctx context.Context, ns registry.NamespaceKey) e
 	if err := r.host.cfg.Data.Secrets.CatchUp(ctx); err != nil {
 		return err
 	}
-	all = parents{r.host.cfg.Views.View().Policy(), r.host.cfg.Data.Origin()}
+	all = r.host.parents()
 	edit := func(h *vaultengines.Holder) bool { return holders[h.Accessor] && all.editHolder(h) }
 	return errors.Join(r.editTokens(ctx, all, dependentsIn(before, all, ns)), space.EditHolders(ctx, edit))
 }
@@ -124,7 +138,8 @@ func (p parents) editHolder(h *vaultengines.Holder) (changed bool) {
 func dependentsIn(v *registry.View, all parents, ns registry.NamespaceKey) (due []*rbac.Token) {
 	tenant, namespace, _ := v.NamespaceIDs(ns.Tenant, ns.Namespace)
 	for t := range v.Policy().Granted(rbac.RealmName(tenant, namespace, "vault")) {
-		if t.GetGrant().GetParentRegion() != "" && all.fateOfToken(t) != stays {
+		origin := t.GetGrant().GetParentRegion()
+		if all.IsOrigin(origin) && (all.fateOfToken(t) != stays || origin != all.originOf(t)) {
 			due = append(due, t)
 		}
 	}
@@ -133,7 +148,7 @@ func dependentsIn(v *registry.View, all parents, ns registry.NamespaceKey) (due 
 
 func (p parents) fateOfToken(t *rbac.Token) fate {
 	parent, _ := p.Token(t.GetGrant().GetParent())
-	return p.fateOf(t.GetGrant().GetParentRegion(), parent)
+	return p.fateOf(strings.TrimSuffix(t.GetGrant().GetParentRegion(), rbac.ExceedsParent), parent)
 }
 
 func (r *replica) editTokens(ctx context.Context, all parents, due []*rbac.Token) error {
@@ -143,7 +158,7 @@ func (r *replica) editTokens(ctx context.Context, all parents, due []*rbac.Token
 		for _, old := range batch {
 			t := *old
 			t.StoredToken = proto.CloneOf(old.StoredToken)
-			switch t.Grant.ParentRegion = all.origin; all.fateOfToken(old) {
+			switch t.Grant.ParentRegion = all.originOf(old); all.fateOfToken(old) {
 			case ends:
 				rbac.RemoveToken(txn, old)
 				continue
