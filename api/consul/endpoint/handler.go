@@ -13,6 +13,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/rpc"
+	"supercluster/internal/global/failover"
 )
 
 // Prefix is the start of every path of the API.
@@ -221,7 +222,8 @@ func (x *exchange) handle(ctx context.Context) (err error) {
 		x.response, err = x.endpoint.Handle(ctx, r)
 		return err
 	}
-	if r.Blocks() { // its index has no meaning in another store
+	// An index has no meaning in another store, and the agent of another region must not reach the store of this one.
+	if r.Blocks() || r.HTTP.Header.Get(failover.Header) != "" {
 		err = handle()
 	} else {
 		err = core.WhileMoving(ctx, handle)
