@@ -5,8 +5,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -232,20 +230,6 @@ func TestRestore_RevivesNoLocalToken(t *testing.T) {
 	dc2.remembers("dc1", 3)
 	dc1.restoreFrom(backup)
 	check()
-}
-
-// compatible sends a request to the Vault or Consul API, and returns the status and the body.
-func (s sharingSite) compatible(method, url, token, body string) string {
-	req, err := http.NewRequestWithContext(s.ctx, method, "http://"+url, strings.NewReader(body))
-	s.must(err)
-	req.Close = true
-	req.Header.Set("Authorization", "Bearer "+token)
-	resp, err := http.DefaultClient.Do(req)
-	s.must(err)
-	text, err := io.ReadAll(resp.Body)
-	s.must(err)
-	s.must(resp.Body.Close())
-	return resp.Status + " " + string(text)
 }
 
 func TestRestore_WhileAPeerIsLost(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -13,6 +15,20 @@ import (
 )
 
 const retireWithData = "region retire dc1 --to dc2 --move-data"
+
+// compatible sends a request to the Vault or Consul API, and returns the status and the body.
+func (s sharingSite) compatible(method, url, token, body string) string {
+	req, err := http.NewRequestWithContext(s.ctx, method, "http://"+url, strings.NewReader(body))
+	s.must(err)
+	req.Close = true
+	req.Header.Set("Authorization", "Bearer "+token)
+	resp, err := http.DefaultClient.Do(req)
+	s.must(err)
+	text, err := io.ReadAll(resp.Body)
+	s.must(err)
+	s.must(resp.Body.Close())
+	return resp.Status + " " + string(text)
+}
 
 func (s sharingSite) vaultAdmin() vaultEndpoint {
 	return newVaultEndpoint(s.t, "http://"+s.Config.Listen.Vault, "dev")
