@@ -78,7 +78,7 @@ func (s *Server) enginesOf(in registry.NamespaceKey) (*vaultengines.Engines, err
 func (s *Server) groupHealth(in registry.NamespaceKey) (sealed, unavailable bool) {
 	other, err := s.serverFor(in)
 	if err != nil || other == s {
-		return false, fault.Is(err, fault.Unavailable) && !errors.Is(err, record.ErrHeld)
+		return false, err != nil && !errors.Is(err, record.ErrHeld)
 	}
 	_, err = other.core.Secrets().Resolve("")
 	return err != nil, len(other.leaderless()) > 0

@@ -150,6 +150,7 @@ func TestSurvival_NamesWhatCannotMove(t *testing.T) {
 	dc2.succeeds("secret put sent v=changed")
 	dc2.checkInput("{kind: secret, name: sent, regions: [dc4]}", "apply -f -", false, "dc4")
 	dc4.shows("secret get sent", "not a member")
+	dc4.awaitVault("", "GET sys/health", "", "503 ")
 	dc2.rejects("namespace federate default --survive node --home dc4", "can return only")
 	dc2.do("namespace federate default --survive node --home dc1")
 	dc1.succeeds("secret put sent v=returned")

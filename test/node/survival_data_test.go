@@ -81,9 +81,9 @@ var cardNumber = base64.StdEncoding.EncodeToString([]byte("4111"))
 func (r meshRegion) has(b belongings) {
 	t := r.t
 	t.Helper()
+	r.shows("secret get native --field password", "CANARY-2") // waiting with a token would exhaust the limit on failures
 	r.awaitVault(b.token, "GET team/data/db", "", "CANARY-new")
 	r.shows("kv get app/key -o json", `"version": "2"`)
-	r.checkInput("", "secret get native --field password", true, "CANARY-2")
 	r.checkInput("", "secret get native --field password --version 1", true, "CANARY-1")
 	v := r.vaultAPI()
 	for _, token := range []string{b.token, b.child, v.as("").issued(t, "auth/approle/login", b.login).Token} {
@@ -121,8 +121,8 @@ func TestSurvival_DataMovesAndOutlivesItsRegion(t *testing.T) {
 
 	wipeDevRegion(t, dc1.Config.DataDir)
 	importOK(0, dc1.Start(t.Context()))
-	dc1.awaitVault(b.token, "GET team/data/later", "", "without dc1")
 	dc1.has(b)
+	dc1.awaitVault(b.token, "GET team/data/later", "", "without dc1")
 	dc1.vaultAPI().as(last.Token).hasEnded(t)
 
 	dc1.succeeds(returnToDC2)
