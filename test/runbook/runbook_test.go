@@ -195,6 +195,7 @@ func (r *rig) retireRegion() {
 	r.sh("eu", "supercluster secret put db/other password=first --regions us; supercluster kv put only here")
 	r.await("us", "secret list", "db/other")
 	r.want(r.next(heading, "us"), `(?s)team/ +eu +us.*1 kv record in default/default.*requires --force`)
+	r.want(r.next("Move the data", "us", "shop", "default"), `keys \(1\)`)
 	r.sh("eu", "supercluster kv delete only")
 	r.next(heading, "us")
 	r.awaitHome("us", "eu", "ap", "sa")
