@@ -55,7 +55,7 @@ func TestSurvival_SharedAccessIsSwitchedOnAndOff(t *testing.T) {
 	stop := useAll(t, all, ci)
 	check := func() {
 		t.Helper()
-		dc1.do("get roles" + ci)
+		dc1.do("%s", "get roles"+ci)
 		dc2.rejects("get roles"+ci, tokenDenied)
 		dc1.shows("whoami"+ci, "default/token:ci")
 		dc2.shows("whoami"+ci, "default/token:ci@dc1")

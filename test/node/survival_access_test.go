@@ -95,14 +95,14 @@ func TestSurvival_SharedAccessOutlivesItsOrigin(t *testing.T) {
 	dc3.shows("whoami"+unnamed, tokenRejected)
 	dc3.do("token revoke new@dc1")
 	dc2.shows("whoami"+created, tokenRejected)
-	dc3.do("get flags" + old)
+	dc3.do("%s", "get flags"+old)
 	dc2.shows("get bindings", "flags@dc1")
 	dc2.do("delete binding flags@dc1")
 	dc3.shows("get flags"+old, tokenDenied)
 	dc2.rejects("delete role deploy@dc1", "is used by binding")
 	dc2.apply("%s", strings.Replace(dc2.do("get role deploy@dc1 -o yaml"), "- config", "- schema", 1))
 	dc3.shows("config list"+old, tokenDenied)
-	dc3.do("get schemas" + old)
+	dc3.do("%s", "get schemas"+old)
 	dc3.shows("get role deploy@dc1 -o yaml", "- schema")
 
 	if err := dc1.Start(t.Context()); err != nil {
@@ -135,7 +135,7 @@ func TestSurvival_SharedAccessInACutOffRegion(t *testing.T) {
 			t.Fatal(name, out, remarks)
 		}
 		dc1.rejects("whoami --timeout 3s"+token, "does not know the token")
-		dc2.do("whoami" + token)
+		dc2.do("%s", "whoami"+token)
 	}
 	if err := d.SetCut("", "", false); err != nil {
 		t.Fatal(err)
@@ -162,8 +162,8 @@ func TestSurvival_SharedAccessStaysWithinTheCeilingOfItsEditor(t *testing.T) {
 			r.rejects("get "+kinds[1]+ci, tokenDenied)
 			r.rejects("config list"+namesake, tokenDenied)
 		}
-		dc2.do("get flags" + ci)
-		dc2.do("get schemas" + ci)
+		dc2.do("%s", "get flags"+ci)
+		dc2.do("%s", "get schemas"+ci)
 		dc2.rejects("get roles"+ci, tokenDenied)
 	}
 	dc2.shows("get roles", "deploy@dc1")

@@ -207,7 +207,7 @@ func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error
 	for _, id := range members {
 		q := question{Tenant: c.name.Tenant, Namespace: c.name.Namespace, Epoch: c.ID, Stored: c.Stored, Source: idText(id) == c.Source}
 		if home := c.federation.Homes().Home(c.space.Tenant, c.space.Namespace, ""); home.Here {
-			q.Home = uint64(home.Epoch)
+			q.Home = home.Epoch
 		}
 		answer, failed := ask(ctx, c.federation, id, c.space.Tenant, q)
 		if answer.Returned {

@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -161,7 +162,7 @@ func (r *replica) useKeys(keys keyring.Keys, ids []string) {
 	keys.Managed = true
 	k := &r.roots
 	k.mu.Lock()
-	changed := k.current.Key != keys.Key || k.current.Previous != keys.Previous || k.current.Problem != keys.Problem
+	changed := k.current.Key != keys.Key || k.current.Previous != keys.Previous || !errors.Is(k.current.Problem, keys.Problem)
 	k.current = keys
 	maps.DeleteFunc(k.known, func(id string, _ *envelope.Key) bool { return !slices.Contains(ids, id) })
 	k.mu.Unlock()

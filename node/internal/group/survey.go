@@ -28,7 +28,7 @@ func (h *Host) survey(in registry.NamespaceKey) (data transfer.Survey, mirrored 
 func (h *Host) hasLeftGroup(in registry.NamespaceKey, epoch uint64) bool {
 	at, inGroup := h.holdIn(in, 0)
 	home, err := h.cfg.Federation.Homes().FreshHome(at.Tenant, at.Namespace, "")
-	return err == nil && home.Known && !inGroup && uint64(home.Epoch) > epoch
+	return err == nil && home.Known && !inGroup && home.Epoch > epoch
 }
 
 // hasData reports whether this region is the home of a namespace, and has more than a mirror of it.
