@@ -85,7 +85,7 @@ type Adopter struct {
 	following atomic.Uint32
 	// retiring is the last move that a retirement has begun.
 	retiring atomic.Pointer[MoveOrder]
-	// retirement is held during a call of Retire that is no dry run.
+	// retirement is held during a call of Retire, unless it is a dry run.
 	retirement sync.Mutex
 }
 
