@@ -208,8 +208,10 @@ func (d *vaultDev) testUncountedUses(t *testing.T) {
 	token.want(t, "GET sys/internal/ui/mounts", "", 200, "")
 	token.reads(t, "shop/db", 200)
 	token.want(t, "GET sys/internal/ui/mounts/secret/shop/db", "", 403, "")
-	if keys, _ := d.ok(t, "LIST auth/token/accessors", "").Data["keys"].([]any); slices.Contains(keys, any(token.Accessor)) {
-		t.Error("a token without uses is listed")
+	unused := d.issued(t, "auth/token/create", `{"policies":["shop"],"num_uses":1}`)
+	keys, _ := d.ok(t, "LIST auth/token/accessors", "").Data["keys"].([]any)
+	if slices.Contains(keys, any(token.Accessor)) || !slices.Contains(keys, any(unused.Accessor)) {
+		t.Error("the list must have only the token with a use left")
 	}
 	d.set(t, "auth/token/revoke", jsonOf("token", token.Token))
 }
