@@ -3,6 +3,7 @@ package secrets
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -42,9 +43,21 @@ func (s *Service) RotateSecret(ctx context.Context, req *pb.RotateSecretRequest)
 	}
 	resp, err := s.Rotation.Rotate(ctx, call)
 	if err != nil {
-		return nil, err
+		return nil, s.explainSealedLeader(err)
 	}
 	written := record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardData}}
 	s.Core.Writes.Settle(ctx, written, record.Result{Revision: resp.GetHeader().GetRevision()})
 	return resp, nil
+}
+
+// explainSealedLeader makes the error temporary if the leader of a group cannot decrypt, but this server can. A witness that
+// has won an election, or a sealed member, hands over its leadership.
+func (s *Service) explainSealedLeader(err error) error {
+	if !fault.Is(err, fault.Sealed) || !s.Core.IsGroup() {
+		return err
+	}
+	if _, sealed := s.Core.Secrets().Resolve(""); sealed != nil {
+		return err
+	}
+	return fault.New(fault.Unavailable, "the leader of the group cannot decrypt secrets, and is being replaced").WithRetryAfter(time.Second)
 }

@@ -310,7 +310,7 @@ func TestSurvival_RotatesOnceAndReplacesKeys(t *testing.T) {
 	importOK(0, d.Kill("dc1"))
 	dc2.succeeds("kv put k v")
 	dc2.has(b)
-	dc2.succeeds("secret rotate session") // the witness can win the election, and leads for a moment
+	dc2.do("secret rotate session") // the witness can win the election, and leads for a moment
 	dc2.checkInput("", "secret get session -o json", true, `"version": "3"`)
 }
 
