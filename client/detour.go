@@ -24,7 +24,7 @@ const (
 var errRerouted = errors.New("another server has taken over")
 
 // detour decides where the calls about the keys, leases and locks of one namespace go, or those about its secrets and certificates.
-// They leave the own region only for a server that has confirmed that both regions are members of the group that stores the namespace.
+// They leave the own region only for a server that has confirmed that a group stores the namespace for both regions.
 type detour struct {
 	client *Client
 	// namespace is the value of failover.NamespaceHeader.

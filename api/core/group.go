@@ -9,6 +9,7 @@ import (
 	"supercluster/federation"
 	"supercluster/federation/progress"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/failover"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -33,6 +34,22 @@ func (r *Reads) InGroup(in registry.NamespaceKey) bool {
 	return ok && isGroup(v, r.cfg.Homes.Home(tenant, namespace, ""))
 }
 
+// anyInGroup reports whether InGroup is true for a namespace. A region that has lost its data learns the homes before it has holds.
+func (r *Reads) anyInGroup() bool {
+	v := r.Current()
+	if v.HasHolds() {
+		return true
+	}
+	for tenant := range v.Tenants() {
+		for ns := range v.Namespaces(tenant.GetName()) {
+			if _, stored := r.GroupOf(tenant.GetId(), ns.GetId()); stored {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // HomeIsGroup reports whether the store of this node has a group as the home of a namespace.
 func (r *Reads) HomeIsGroup(tenant, namespace uint32) (bool, error) {
 	v := r.Current()
@@ -53,16 +70,30 @@ func (r *Reads) GroupOf(tenant, namespace uint32) (*pb.Group, bool) {
 	return group, group != nil
 }
 
-// IsWitness reports whether a group stores a namespace, and this region is its witness.
-func (r *Reads) IsWitness(in registry.NamespaceKey) bool {
-	v := r.Current()
-	tenant, namespace, ok := v.NamespaceIDs(in.Tenant, in.Namespace)
-	if !ok {
-		return false
+// CheckMirror fails if a group stores a namespace, and this region has no copy of the metadata of its secrets. The error makes
+// clients try their other servers.
+func (c *Core) CheckMirror(in registry.NamespaceKey) error {
+	v := c.Reads.Current()
+	tenant, namespace, exists := v.NamespaceIDs(in.Tenant, in.Namespace)
+	group, stored := c.Reads.GroupOf(tenant, namespace)
+	if !exists || !stored {
+		return nil
 	}
-	group, _ := r.GroupOf(tenant, namespace)
-	self, known := v.RegionAt(record.ScopeRegion)
-	return known && group != nil && group.GetWitness() == hex.EncodeToString(self.ID[:])
+	store, err := c.StoreOf(in)
+	if failover.Refused(err) {
+		return err
+	} else if err == nil { // the replica learns of a change first, and the copy follows it
+		if own, _ := store.Reads.Current().RegionAt(record.ScopeRegion); own.Region.GetGroup().GetVersion() > group.GetVersion() {
+			group = own.Region.GetGroup()
+		}
+	}
+	here, _ := v.RegionAt(record.ScopeRegion)
+	if self := hex.EncodeToString(here.ID[:]); registry.HoldsKeys(group, self) && !slices.Contains(group.GetJoining(), self) {
+		return nil
+	}
+	return failover.Refuse(c.Reads.cfg.RegionName,
+		"region %s cannot watch the secrets of namespace %q, because it is the witness or no full member of the group; list a member too",
+		c.Reads.cfg.RegionName, in.Namespace)
 }
 
 // isGroup reports whether a home is another region, and a group.

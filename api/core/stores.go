@@ -89,7 +89,7 @@ func (c *Core) GroupStore() (*Core, error) {
 		return nil, nil
 	}
 	store, err := c.Reads.cfg.Group.Core()
-	if fault.Is(err, fault.NotHome) || err != nil && !c.Reads.Current().HasHolds() {
+	if fault.Is(err, fault.NotHome) || err != nil && !c.Reads.anyInGroup() {
 		return nil, nil
 	}
 	return store, err

@@ -97,6 +97,9 @@ func (s *Server) groupPolicy() *rbac.Policy {
 // LocateToken implements authn.Tokens.Locate.
 func (s *Server) LocateToken(ctx context.Context, secret string, latest bool) (*rbac.Policy, *rbac.Token, error) {
 	l, err := s.logins.Await(ctx, secret, latest)
+	if err == nil && l.Token == nil && s.lacksLogins(ctx) {
+		err = errRejoining
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -50,6 +50,15 @@ func (s *Server) rejoining(ctx context.Context) bool {
 	return phase.Incomplete()
 }
 
+// lacksLogins reports whether this server may belong to a member of a group that has lost its data, and does not know that yet.
+// Clients discard a token that is rejected.
+func (s *Server) lacksLogins(ctx context.Context) bool {
+	return s.rejoining(ctx) || s.cfg.Rejoins && outdated.GateOf(s.cfg.Region).Blank()
+}
+
+var errRejoining = fault.New(fault.Unavailable, "this region is recovering its records from its peers").
+	WithHint("try again, or use another region; see `supercluster federation status`").WithRetryAfter(time.Second)
+
 // withheldWhileRejoining returns a temporary error in place of a read that may lack a record, so that the client fails over.
 func withheldWhileRejoining(r *row, err error) error {
 	kind, _ := r.Kind.(record.Kind)
@@ -58,8 +67,7 @@ func withheldWhileRejoining(r *row, err error) error {
 	if r.onKeys() || !missing && (!listsPlaced || err != nil) {
 		return err
 	}
-	return fault.New(fault.Unavailable, "this region is recovering its records from its peers").
-		WithHint("try again, or use another region; see `supercluster federation status`").WithRetryAfter(time.Second)
+	return errRejoining
 }
 
 // readsIntentions reports whether the response to a Consul request depends on the intentions.

@@ -126,7 +126,9 @@ func (h *vaultHandler) Authenticate(r *http.Request) (p access.Principal, err er
 	if err != nil {
 		return p, err
 	}
-	if err = call.unauthenticated; err != nil {
+	if err = call.unauthenticated; err != nil && vault.MayBeLogin(r) && h.s.lacksLogins(ctx) {
+		err = errRejoining
+	} else if err != nil {
 		h.s.failures.Count(ctx, authn.ReasonMissing)
 	} else {
 		p, err = h.s.principal(ctx)

@@ -24,3 +24,11 @@ func secretEntry(rec *record.Record) *pb.TargetEntry {
 	}
 	return e
 }
+
+// checkSecrets ends a stream whose secrets are not in this region, or no longer. They would otherwise seem to be deleted.
+func (s *subscription) checkSecrets() error {
+	if !s.secrets {
+		return nil
+	}
+	return s.cfg.Core.CheckMirror(s.namespace)
+}

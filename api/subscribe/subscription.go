@@ -20,6 +20,8 @@ type subscription struct {
 	targets  []*target
 	rejected []*pb.TargetUpdate
 	slots    index[slot]
+	// secrets is set if one of the targets is a secret.
+	secrets bool
 	// planned has the service targets that have joined the plans.
 	planned map[*target]*planned
 
@@ -47,6 +49,9 @@ func (s *subscription) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkSecrets(); err != nil {
+		return err
+	}
 	if len(s.targets) > 0 { // a caller without access must not learn whether the namespace exists
 		v := s.cfg.Views.View()
 		if _, err := v.Resolve("", s.namespace.Tenant, s.namespace.Namespace); err != nil {
@@ -68,6 +73,9 @@ func (s *subscription) run(ctx context.Context) error {
 		// The feed can be behind the start, which the first replay must reach.
 		until := s.feed.resume(m)
 		until.Data = max(until.Data, st.at.Data)
+		if err := s.checkSecrets(); err != nil {
+			return err
+		}
 		if err := s.catchUp(ctx, until); err != nil {
 			return err
 		}
@@ -114,6 +122,9 @@ func (s *subscription) follow(ctx context.Context, m *member, epochEnded <-chan 
 		// The inbox has every change up to a revision that was read before it.
 		revision := m.run.revision.Load()
 		mail := s.inbox.take(spare)
+		if err := s.checkSecrets(); err != nil {
+			return err
+		}
 		if err := s.deliver(&mail); err != nil || mail.dropped {
 			return err
 		}

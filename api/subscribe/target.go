@@ -73,9 +73,6 @@ func (s *subscription) admit(call *core.Call, requested []*pb.SubscribeTarget) e
 			}
 			denial = cmp.Or(err, denial)
 		}
-		if err == nil && t.kind == record.KindSecret && s.cfg.Core.Reads.IsWitness(s.namespace) {
-			err = fault.New(fault.Sealed, "a witness cannot watch the secrets of its group").WithHint("list a server of another member first")
-		}
 		if err == nil && (t.GetKind() == "service" || t.GetKind() == kindInstances) {
 			t.origin, err = call.Visitor.Origin(s.cfg.Views.View(), s.namespace.Service(t.names[0].stored))
 		}
@@ -83,7 +80,7 @@ func (s *subscription) admit(call *core.Call, requested []*pb.SubscribeTarget) e
 			err = overlaps.add(t)
 		}
 		if err == nil {
-			s.targets = append(s.targets, t)
+			s.targets, s.secrets = append(s.targets, t), s.secrets || t.kind == record.KindSecret
 			continue
 		}
 		body := status.NewBody(err, "")

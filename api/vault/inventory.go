@@ -12,7 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/inventory"
 	"supercluster/api/internal/logins"
-	"supercluster/internal/base/fault"
+	"supercluster/internal/global/failover"
 	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -110,7 +110,7 @@ func (s source) Objects(ctx context.Context, q inventory.Query) ([]*pb.AccessObj
 		return nil, nil
 	}
 	l, realm := &objectList{Query: q}, s.logins.Realm(logins.Vault, q.In)
-	if fault.Is(realm.Err(), fault.NotHome) { // only the members of its group have the namespace's objects
+	if failover.Refused(realm.Err()) { // only the members of its group have the namespace's objects
 		return nil, nil
 	}
 	if l.can(capList, "sys/policies/acl/") {

@@ -7,10 +7,12 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testdev"
+	"supercluster/internal/testutil/wait"
 )
 
 const returnToDC2 = "namespace federate default --survive node --home dc2"
@@ -81,7 +83,7 @@ var cardNumber = base64.StdEncoding.EncodeToString([]byte("4111"))
 func (r meshRegion) has(b belongings) {
 	t := r.t
 	t.Helper()
-	r.shows("secret get native --field password", "CANARY-2") // waiting with a token would exhaust the limit on failures
+	r.shows("secret get native --field password", "CANARY-2")
 	r.awaitVault(b.token, "GET team/data/db", "", "CANARY-new")
 	r.shows("kv get app/key -o json", `"version": "2"`)
 	r.checkInput("", "secret get native --field password --version 1", true, "CANARY-1")
@@ -121,6 +123,14 @@ func TestSurvival_DataMovesAndOutlivesItsRegion(t *testing.T) {
 
 	wipeDevRegion(t, dc1.Config.DataDir)
 	importOK(0, dc1.Start(t.Context()))
+	wait.For(t, 2*time.Minute, "the empty region accepts the token and the login", func() bool {
+		read, text := dc1.vaultAPI().as(b.token).send(t, "GET team/data/db", "")
+		login, _ := dc1.vaultAPI().as("").send(t, "PUT auth/approle/login", b.login)
+		if read != 200 && read != 503 || login != 200 && login != 503 {
+			t.Fatalf("while the region rejoins, a login returns %d, and a read %d %s", login, read, text)
+		}
+		return read == 200 && login == 200
+	})
 	dc1.has(b)
 	dc1.awaitVault(b.token, "GET team/data/later", "", "without dc1")
 	dc1.vaultAPI().as(last.Token).hasEnded(t)

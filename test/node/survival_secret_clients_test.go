@@ -98,15 +98,23 @@ func TestSurvival_SecretsAreWrittenOnceAndOnlyInMembers(t *testing.T) {
 	if _, err := inWitness.Secret(ctx, "db"); err != nil {
 		t.Errorf("a client of the witness cannot read: %v", err)
 	}
-	if _, err := inWitness.WatchSecret(ctx, "db"); err == nil || !strings.Contains(err.Error(), "a witness cannot watch") {
+	if _, err := inWitness.WatchSecret(ctx, "db"); err != nil {
+		t.Errorf("a client of the witness cannot watch: %v", err)
+	}
+	outside := clientOf(t, "dc4="+all[3].Config.Listen.GRPC+",dc2="+all[1].Config.Listen.GRPC, nil)
+	if _, err := outside.WatchSecret(ctx, "db"); err != nil {
+		t.Errorf("a client outside the group cannot watch: %v", err)
+	}
+	_, err := clientOf(t, all[2].Config.Listen.GRPC, nil).WatchSecret(within(t, 3*time.Second), "db")
+	if err == nil || !strings.Contains(err.Error(), "cannot watch the secrets") {
 		t.Errorf("a watch in the witness returned %v", err)
 	}
 
-	// The servers refuse by themselves: an ordinary namespace, a client of a region outside the group, such a server, and the witness.
+	// The servers refuse by themselves: an ordinary namespace, a client of an unknown region, a server outside the group, and the witness.
 	for _, call := range []struct {
 		to              int
 		from, namespace string
-	}{{1, "dc1", "plain"}, {1, "dc4", "default"}, {3, "dc1", "default"}, {2, "dc1", "default"}} {
+	}{{1, "dc1", "plain"}, {1, "dc9", "default"}, {3, "dc1", "default"}, {2, "dc1", "default"}} {
 		visit := metadata.AppendToOutgoingContext(ctx, "x-failover", "region "+call.from)
 		secrets := pb.NewSecretServiceClient(all[call.to].nativeConn())
 		_, err := secrets.RevealSecret(visit, &pb.RevealSecretRequest{Namespace: call.namespace, Name: "db"})

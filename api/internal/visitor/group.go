@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/adoption"
 	"supercluster/internal/global/failover"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -74,21 +75,22 @@ func (v *Visit) checkSubscription(r *pb.SubscribeRequest, ns registry.NamespaceK
 	return nil
 }
 
-// sharesKeys reports whether a group stores a namespace, and has this region and the client's as members.
+// sharesKeys reports whether a group stores a namespace for the client's region, and has this region as a member. Outside the
+// group, it is true only for the region's own clients, which must look elsewhere.
 func (v *Visit) sharesKeys(ns registry.NamespaceKey) bool {
 	group, self := v.groupOf(ns)
-	return slices.Contains(group.GetMembers(), self) &&
+	return group != nil && (slices.Contains(group.GetMembers(), self) || !v.foreign()) &&
 		(allowsAny(v.principal, ns, record.KindKV) || allowsAny(v.principal, ns, access.KindLease))
 }
 
-// sharesSecrets is sharesKeys for secrets and certificates. It is true in a witness only for its own clients, which must look elsewhere.
+// sharesSecrets is sharesKeys for secrets and certificates. A witness counts as outside the group.
 func (v *Visit) sharesSecrets(ns registry.NamespaceKey) bool {
 	group, self := v.groupOf(ns)
-	return slices.Contains(group.GetMembers(), self) && (registry.HoldsKeys(group, self) || !v.foreign()) &&
+	return group != nil && (registry.HoldsKeys(group, self) || !v.foreign()) &&
 		allowsAny(v.principal, ns, record.KindSecret, record.KindCertificate)
 }
 
-// groupOf returns the group that stores a namespace if the client's region is a member, and the ID of this region.
+// groupOf returns the group that stores a namespace if it does so for the client's region too, and the ID of this region.
 func (v *Visit) groupOf(ns registry.NamespaceKey) (_ *pb.Group, self string) {
 	if v.guard.GroupOf == nil {
 		return nil, ""
@@ -104,10 +106,23 @@ func (v *Visit) groupOf(ns registry.NamespaceKey) (_ *pb.Group, self string) {
 	}
 	if v.foreign() {
 		from, known := view.RegionNamed(v.Visitor.Region)
-		if v.Visitor.Region == "" || !known || !slices.Contains(group.GetMembers(), hex.EncodeToString(from.ID[:])) {
+		if v.Visitor.Region == "" || !known {
+			return nil, ""
+		}
+		if !slices.Contains(group.GetMembers(), hex.EncodeToString(from.ID[:])) && !v.sharesTenant(ns.Tenant, tenant, namespace, from.ID) {
 			return nil, ""
 		}
 	}
 	here, _ := view.RegionAt(record.ScopeRegion)
 	return group, hex.EncodeToString(here.ID[:])
+}
+
+// sharesTenant reports whether a region outside the group, such as a former member, has the same namespace. It then has no keys
+// or secrets of its own there.
+func (v *Visit) sharesTenant(name string, tenant, namespace uint32, region [16]byte) bool {
+	if v.guard.Peers == nil {
+		return false
+	}
+	same, err := v.guard.Peers.StandsIn(adoption.Space{Tenant: tenant, Namespace: namespace}, name, region)
+	return same && err == nil
 }

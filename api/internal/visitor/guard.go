@@ -1,5 +1,5 @@
 // Package visitor limits a client that has failed over from another region to federated records,
-// and to the keys, secrets and certificates of a group that both regions are members of.
+// and to the keys, secrets and certificates of a group that stores them for both regions.
 // The client asks for these limits with a header. They prevent mistakes, and grant no access.
 //
 // A Guard is safe for concurrent use. A Visit belongs to one call.

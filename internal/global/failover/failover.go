@@ -17,7 +17,7 @@ const (
 	RevisionsHeader = "x-failover-revisions"
 	// NamespaceHeader asks whether a server has the same keys in TENANT/NAMESPACE as the client's region.
 	NamespaceHeader = "x-failover-namespace"
-	// GroupHeader is in the response if it has, because both regions are members of the namespace's group.
+	// GroupHeader is in the response if it has, because a group stores the namespace for both regions.
 	GroupHeader = "x-failover-group"
 	// SecretsSuffix follows the value of NamespaceHeader to ask about secrets and certificates, which a witness lacks.
 	SecretsSuffix = "/secrets"
@@ -123,7 +123,8 @@ func ByRegion(entries []string) (first string, own, others []string) {
 // refusalField marks a refusal.
 const refusalField = "servers"
 
-// Refuse returns the error for a call that only the client's own region can serve. Its kind makes
+// Refuse returns the error for a call that only another region can serve, usually the client's own.
+// Its kind makes
 // the client try the next server. region is that of the client, or empty if it is not known.
 func Refuse(region, format string, args ...any) error {
 	e := fault.New(fault.Unavailable, format, args...)

@@ -243,13 +243,15 @@ func (h *Host) ServerFor(ns registry.NamespaceKey) (*server.Server, error) {
 			h.name(h.self), ns.Namespace).WithHint("use its new home; if the retirement is abandoned, this region resumes within a minute")
 	}
 	r, err := h.serving()
-	if err != nil {
+	if fault.Is(err, fault.NotHome) {
+		return nil, h.refuseOutside()
+	} else if err != nil {
 		return nil, err
 	}
 	api, serves := r.api.Load(), r.serves(ns)
 	switch {
 	case !h.joined(r.doc.GetId(), ns.Tenant), !serves && r.inOtherGroup(ns):
-		return nil, h.errNoMember()
+		return nil, h.refuseOutside()
 	case api == nil:
 		return nil, errStopping
 	case !serves:

@@ -6,6 +6,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/channels"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/failover"
 	"supercluster/registry"
 )
 
@@ -36,4 +37,10 @@ func (r *replica) inOtherGroup(ns registry.NamespaceKey) bool {
 func (h *Host) errNoMember() error {
 	return fault.New(fault.NotHome, "region %q is not a member of the group that stores the namespace", h.name(h.self)).
 		WithHint("send the request to a member region; `supercluster federation status` there shows the group")
+}
+
+// refuseOutside is errNoMember for a request about data. It makes clients try their other servers, as those of a former member must.
+func (h *Host) refuseOutside() error {
+	self := h.name(h.self)
+	return failover.Refuse(self, "region %q is not a member of the group that stores the namespace; send the request to a member", self)
 }
