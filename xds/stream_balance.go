@@ -77,6 +77,7 @@ func (s *Server) HandleLoad(context.Context, string, []byte) ([]byte, error) {
 	s.mu.Lock()
 	load, closed := balance.Load{Streams: len(s.streams), Limit: s.limits.Streams, Started: s.started.UnixNano()}, s.closed
 	s.mu.Unlock()
+	load.Loading = s.admission.Waiting() > 0
 	if closed || !s.synced() || !s.publisher.ready() || !s.canCommit() || s.cfg.Leaderless != nil && s.cfg.Leaderless() > 0 {
 		return nil, errNotReady()
 	}

@@ -17,6 +17,8 @@ type Load struct {
 	Limit   int `json:"limit"`
 	// Started identifies the run of its process.
 	Started int64 `json:"started"`
+	// Loading is set while new streams wait for their first responses.
+	Loading bool `json:"loading,omitempty"`
 }
 
 const (
@@ -35,6 +37,8 @@ type Planner struct {
 	// seen are the nodes that were ready when the planner gave up.
 	seen   map[string]int64
 	steady int // rounds with these nodes
+	// quietAt is the value of steady at which no node will have been loading for landRounds.
+	quietAt int
 
 	attempt *attempt // nil while the node has its share
 	// gaveUpAt is the unevenness at which the last attempt failed; 0 if it did not.
@@ -60,8 +64,13 @@ func (p *Planner) GaveUp() bool { return p.gaveUpAt > 0 }
 // Next returns how many streams to end in this round, given the loads of the ready nodes.
 func (p *Planner) Next(loads map[string]Load) int {
 	p.follow(loads)
+	for _, l := range loads {
+		if l.Loading && p.attempt == nil { // a moved client would queue behind those streams, whose arrival changes the shares
+			p.quietAt = p.steady + landRounds
+		}
+	}
 	own, ready := loads[p.node]
-	if !ready || p.steady < settleRounds {
+	if !ready || p.steady < max(settleRounds, p.quietAt) {
 		return 0
 	}
 	a := p.attempt
@@ -103,7 +112,7 @@ func (p *Planner) follow(loads map[string]Load) {
 		p.steady++
 		return
 	}
-	p.ready, p.steady, p.attempt = make(map[string]int64, len(loads)), 0, nil
+	p.ready, p.steady, p.quietAt, p.attempt = make(map[string]int64, len(loads)), 0, 0, nil
 	for node, l := range loads {
 		p.ready[node] = l.Started
 		if started, known := p.seen[node]; !known || started != l.Started {

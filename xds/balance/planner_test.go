@@ -48,3 +48,22 @@ func TestPlanner_ConvergesOrGivesUp(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanner_WaitsWhileANodeIsLoading(t *testing.T) {
+	p := NewPlanner("a")
+	next := func(loading bool) int {
+		return p.Next(map[string]Load{"a": {Streams: 900, Limit: 10_000}, "b": {Streams: 100, Limit: 10_000, Loading: loading}})
+	}
+	for round := range 5 * settleRounds {
+		if n := next(round%2 == 1); n != 0 {
+			t.Fatalf("round %d moves %d streams", round, n)
+		}
+	}
+	moved := 0
+	for range landRounds {
+		moved += next(false)
+	}
+	if moved == 0 {
+		t.Error("no stream moves after the others have loaded")
+	}
+}
