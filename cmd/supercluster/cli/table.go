@@ -11,6 +11,8 @@ import (
 
 // Table is text in aligned columns.
 type Table struct {
+	// Title is printed above the rows.
+	Title  string
 	Header []string
 	Rows   [][]string
 	// Notes are printed below the rows.
@@ -57,6 +59,9 @@ func (t *Table) write(w io.Writer, color bool) error {
 		}
 	}
 	var b strings.Builder
+	if t.Title != "" {
+		b.WriteString(fault.Visible(t.Title) + "\n\n")
+	}
 	for _, row := range rows {
 		var line strings.Builder
 		for i, cell := range row {

@@ -109,6 +109,10 @@ func typeState(t *pb.ProxyType) string {
 func proxyStatusCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [ID]", Short: "Show the versions sent to, acknowledged by and rejected by each client, by resource type",
+		Long: `Show the versions sent to, acknowledged by and rejected by each client, by resource type.
+
+On a terminal, the list starts with a summary and the clients that have problems, and ends after 20 clients.
+A pipe, a file and -o json get all of them.`,
 		Example: "  supercluster proxy status\n  supercluster proxy status edge-1 -o json", Args: cli.Args(0, 1),
 	}
 	watch := cli.WatchFlag(cmd)
@@ -118,7 +122,11 @@ func proxyStatusCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.PrintList(a, all, func(t *cli.Table) { proxyTable(t, all) })
+			show := proxyTable
+			if len(args) == 0 && a.OutputIsTerminal() {
+				show = proxyOverview
+			}
+			return cli.PrintList(a, all, func(t *cli.Table) { show(t, all) })
 		})
 	}
 	return cmd
