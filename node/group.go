@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"path/filepath"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/region/roster"
+	"supercluster/registry"
+	"supercluster/registry/rbac"
 	"supercluster/secrets/ca"
 	"supercluster/xds/rollouts"
 )
@@ -29,7 +32,12 @@ func newGroupHost(
 		NeverVotes: roster.Role(c.Role) == roster.Replica, Version: e.version, Etcd: e.etcdURL(),
 		Identity: e.identity, Region: e.region, Views: e.live, Federation: peers, Rollouts: runner, Log: e.log("group"),
 		Ring: keys.ring, Data: keys.data(e), Services: services,
-		ExceedsParent: func(accessor string) bool { return api.server.ExceedsParent(accessor) },
+		Ancestry: func(ctx context.Context, in registry.NamespaceKey, all *rbac.Policy, t *rbac.Token, demand []byte) (rbac.Ancestry, error) {
+			if !lifecycle.Await(ctx, api.assembled) {
+				return rbac.Ancestry{}, ctx.Err()
+			}
+			return api.server.VaultAncestry(in, all, t, demand), nil
+		},
 		Credentials: func(id *ca.Identity, cfg *federation.Config) (*ca.Issuer, error) {
 			return addCredentials(id, e.identity, c.Node, cfg)
 		},
@@ -38,7 +46,7 @@ func newGroupHost(
 	return host, feature{
 		err:   host.Measure(e.meter("group")),
 		parts: []lifecycle.Part{{Name: "group", Run: host.Run, StopWithin: 30 * time.Second}},
-		rpcs:  rpcs{noderpc.GroupConsent: host.HandleConsent},
+		rpcs:  rpcs{noderpc.GroupConsent: host.HandleConsent, noderpc.GroupAccess: host.HandleFormer},
 		api: func(c *server.Config) {
 			c.Survival, c.Group, c.Rejoins, c.SecretParts.RekeyGroup = host, host, rejoins, host.Rekey
 		},

@@ -18,7 +18,7 @@ func newSharedAccess(e env, peers *federation.Federation, host *group.Host) (*sh
 		Region: e.region, Views: e.live, Group: host, Log: e.log("shared access"), Meter: e.meter("rbac"),
 		Self: e.identity.RegionID, Level: e.featureLevel, Silence: peers.Silence, Operator: peers.TenantOperator,
 	})
-	host.HandleAccess(sender.HandleGroup)
+	host.HandleAccess(sender)
 	return sender, feature{
 		parts: []lifecycle.Part{{Name: "shared access", Run: sender.Run}, {Name: "shared access of the group", Run: sender.FollowGroup}},
 		api:   func(c *server.Config) { c.SharedAccess = sender },

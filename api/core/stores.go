@@ -23,7 +23,7 @@ type Group interface {
 	// Core returns the core of the replica. The error is NotHome if the region is not a member of a group.
 	Core() (*Core, error)
 	// EndDependents ends what depends on the tokens that the region has revoked. It can block.
-	EndDependents(ctx context.Context)
+	EndDependents(ctx context.Context) error
 }
 
 // A request waits up to moveWithin for the data of its namespace to arrive in another store.
@@ -120,8 +120,8 @@ func (c *Core) Spread(ctx context.Context, res record.Result) {
 }
 
 // Revoked must follow the revocation of a token that can have children or database leases in the group.
-func (c *Core) Revoked(ctx context.Context) {
-	if group := c.Reads.cfg.Group; group != nil {
-		group.EndDependents(ctx)
-	}
+// It returns false if those may stay valid until the group responds.
+func (c *Core) Revoked(ctx context.Context) bool {
+	group := c.Reads.cfg.Group
+	return group == nil || group.EndDependents(ctx) == nil
 }

@@ -121,7 +121,7 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		resp, err = u.inItsStore(ctx, s, c)
 	}
 	if err == nil && c.row.revokes {
-		s.core.Revoked(ctx)
+		s.endDependents(ctx, resp)
 	}
 	if c.tried != nil {
 		err = s.core.Forwards.Confirm(c.tried, err)

@@ -31,7 +31,7 @@ type Group interface {
 	// Running is Server without the reason. It is cheap in a region without a group.
 	Running() *Server
 	// EndDependents ends the tokens and database leases of the group whose parent or holder this region has revoked. It can block.
-	EndDependents(ctx context.Context)
+	EndDependents(ctx context.Context) error
 }
 
 // groupStores implements core.Group and keyspace.Group.
@@ -106,8 +106,24 @@ func (s *Server) LocateToken(ctx context.Context, secret string, latest bool) (*
 	return l.Policy(), l.Token, nil
 }
 
-// ExceedsParent reports whether a token of the group has a permission that its parent in this region lacks.
-func (s *Server) ExceedsParent(accessor string) bool { return vault.ExceedsParent(s.logins, accessor) }
+// VaultDemand is vault.Demand.
+func (s *Server) VaultDemand(in registry.NamespaceKey, policies []string) ([]byte, error) {
+	return vault.Demand(s.logins, in, policies)
+}
+
+// VaultAncestry is vault.Ancestry.
+func (s *Server) VaultAncestry(in registry.NamespaceKey, all *rbac.Policy, parent *rbac.Token, demand []byte) rbac.Ancestry {
+	return vault.Ancestry(s.logins, in, all, parent, demand)
+}
+
+// endDependents follows a revocation, and adds a warning to its response if the group has not taken part.
+func (s *Server) endDependents(ctx context.Context, resp any) {
+	revoked, _ := resp.(*pb.RevokeTokenResponse)
+	if header := revoked.GetHeader(); !s.core.Revoked(ctx) && header != nil && header.GetWarning() == "" {
+		header.Warning = new("the group has not responded, so Vault tokens and database leases that the token has created there may " +
+			"stay valid until this region reaches it; you can revoke them in a member")
+	}
+}
 
 // maybeToken reports whether a text is the secret of a token, or this server cannot rule that out.
 func (s *Server) maybeToken(text string) bool {

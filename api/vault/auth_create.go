@@ -167,8 +167,12 @@ func (c *authCall) create(d *logins.Draft, m *loginMethod, want creation) (respo
 	if parent != nil && !want.orphan {
 		if origin == "" {
 			d.Require(parent)
+		} else {
+			a := demandOf(d.Realm, spec.Grant.GetPolicies()).ancestry(d.Realm, all, parent)
+			a.Origin = origin
+			spec.Grant.ParentRegion = a.String()
 		}
-		spec.Grant.Parent, spec.Grant.ParentRegion, spec.Grant.Rules = parent.Accessor, origin, parent.GetGrant().GetRules()
+		spec.Grant.Parent, spec.Grant.Rules = parent.Accessor, parent.GetGrant().GetRules()
 		spec.Expires = c.within(spec.Expires, all, parent, asked)
 	}
 	want.CreationTTL = until(spec.Expires, now)

@@ -134,17 +134,6 @@ func (c *authCall) reviewPolicies(r *logins.Realm, what string, names []string) 
 	return c.review(r, what, vaultpolicy.Bound(rules))
 }
 
-// ExceedsParent reports whether a token of the group has a permission that its parent in this region lacks.
-func ExceedsParent(service *logins.Service, accessor string) bool {
-	r, g, parent := service.LimitOf(accessor)
-	if parent == nil || isRoot(parent, r) {
-		return false
-	}
-	rules, _, err := rulesOf(r, g.GetPolicies())
-	return err != nil || slices.Contains(g.GetPolicies(), rootPolicy) ||
-		logins.Review(parent, "the token", sourcesOf(r, "", vaultpolicy.Bound(rules)), sourcesOf(r, defaultPolicy, standardRules)) != nil
-}
-
 // reviewChange is review for a change of a policy, which also changes what the others allow beside it.
 func (c *authCall) reviewChange(r *logins.Realm, name string, rules []vaultpolicy.Rule) error {
 	if c.mayGrantAll(r) {

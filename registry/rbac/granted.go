@@ -140,9 +140,6 @@ func (p *Policy) IsOrigin(origin string) bool {
 	return id != "" && id == p.RegionID()
 }
 
-// ExceedsParent ends the parent_region of a token that has a permission which its parent lacks. Only that region can then limit it.
-const ExceedsParent = "/exceeds"
-
 // RegionID returns the ID of the region or the group whose records these are. It is empty without federation.
 func (p *Policy) RegionID() string { return p.regionAt(record.ScopeRegion).ID }
 

@@ -354,7 +354,12 @@ func within(sources []access.Source, ceiling *access.RuleSet) []access.Source {
 
 // importedSources lists the roles that the bindings of its origin grant to a token. It ignores what
 // exceeds the limits of a tenant, which the origin should have enforced.
-func (p *Policy) importedSources(t *Token) (sources []access.Source) {
+func (p *Policy) importedSources(t *Token) []access.Source {
+	return p.sourcesIn(t, p.offered, p.regionNames)
+}
+
+// sourcesIn is importedSources for the records that list selects, in the region with some names.
+func (p *Policy) sourcesIn(t *Token, list func(prefix string) iter.Seq[*sharedRecord], region []string) (sources []access.Source) {
 	tenant, exists := p.TenantName(t.GetTenantId())
 	origin := labelOf(p.NameOf(t))
 	scope, compiled, size, granted := originKey(t.GetTenantId(), t.home), map[string]*access.RuleSet{}, 0, 0
@@ -362,14 +367,14 @@ func (p *Policy) importedSources(t *Token) (sources []access.Source) {
 		if set := cmp.Or(access.BuiltInRules(name), compiled[name]); set != nil {
 			return set
 		}
-		for s := range p.offered(byItem + scope + ItemRole + "/" + name + "/") {
+		for s := range list(byItem + scope + ItemRole + "/" + name + "/") {
 			if size += combinations(s.role); size <= maxTenantCombinations {
-				compiled[name] = p.editedBy(editorOf(s.role), s.item.Tenant, access.CompileRulesIn(s.role.GetRules(), p.regionNames))
+				compiled[name] = p.editedBy(editorOf(s.role), s.item.Tenant, access.CompileRulesIn(s.role.GetRules(), region))
 			}
 		}
 		return compiled[name]
 	}
-	for s := range p.offered(byToken + scope + t.GetName() + "/") {
+	for s := range list(byToken + scope + t.GetName() + "/") {
 		if granted += grants(s.binding); !exists || granted > maxTenantGrants {
 			break
 		}

@@ -3,7 +3,6 @@ package logins
 import (
 	"encoding/binary"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"supercluster/api/core"
@@ -116,8 +115,9 @@ func (s *Service) principal(l Located) access.Principal {
 		return access.Principal{Identity: policy.Identity(t), Rights: s.inherited.of(policy, t)}
 	}
 	p, parent := rbac.GrantedPrincipal(t), Located{policy.Parent(t), l.store, l.view}
+	shared := false
 	if parent.Token == nil {
-		parent, _ = s.regionalParent(l)
+		parent, shared, _ = s.regionalParent(l)
 	}
 	if g.GetInherits() && parent.Token != nil {
 		inherited := s.principal(parent)
@@ -129,19 +129,26 @@ func (s *Service) principal(l Located) access.Principal {
 		return p
 	}
 	p.Tenant, p.Namespace, p.Rights = r.Name.Tenant, r.Name.Namespace, s.Evaluate(r, g).Rights
-	if parent.Token == nil {
-		if strings.HasSuffix(g.GetParentRegion(), rbac.ExceedsParent) {
-			p.Limit = access.LimitTo(access.Principal{})
-		}
+	var creator access.Principal
+	switch a := rbac.AncestryOf(g.GetParentRegion()); {
+	case parent.Token == nil && a.Cover != rbac.ExceedsParent, shared && parent.Policy().Vouches(parent.Token, a):
 		return p
+	case shared:
+		creator.Rights = access.NewRights(parent.Policy().OriginSources(parent.Token))
+	case parent.Token != nil:
+		creator = s.principal(parent)
 	}
-	// Under Vault's rule, a child can exceed its parent, but only while the parent could create it again.
-	creator := s.principal(parent)
-	create := core.On(access.VerbUse, access.KindVaultPath, p.Tenant, p.Namespace, access.VaultName("update", "auth/token/create"))
-	if !r.UnrestrictedGrants() || !creator.Allows(create) {
+	if r.Limits(&creator) {
 		p.Limit = access.LimitTo(creator)
 	}
 	return p
+}
+
+// Limits reports whether a parent limits its children. Under Vault's rule, a child can exceed its parent, but only while the parent
+// could create it again.
+func (r *Realm) Limits(parent *access.Principal) bool {
+	create := core.On(access.VerbUse, access.KindVaultPath, r.Name.Tenant, r.Name.Namespace, access.VaultName("update", "auth/token/create"))
+	return !r.UnrestrictedGrants() || !parent.Allows(create)
 }
 
 // GrantOf returns the token of a caller and its realm, if the token has a grant.

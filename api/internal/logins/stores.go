@@ -2,13 +2,10 @@ package logins
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"supercluster/api/core"
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
-	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
 
@@ -130,31 +127,25 @@ func (s *Service) Origin(r *Realm) string {
 	return s.cfg.Core.Origin()
 }
 
-// regionalParent returns the parent of a token of the group if that is a token of this region, and whether the token has ended with it.
-func (s *Service) regionalParent(l Located) (parent Located, ended bool) {
+// regionalParent returns the parent of a token of the group if this region knows that, and whether the token has ended with it.
+// shared is set if the result is not a token of this region, but a shared one that gives the parent its roles.
+func (s *Service) regionalParent(l Located) (parent Located, shared, ended bool) {
 	g := l.GetGrant()
-	if g.GetParentRegion() == "" || l.store == s.cfg.Core ||
-		strings.TrimSuffix(g.GetParentRegion(), rbac.ExceedsParent) != s.cfg.Core.Origin() {
-		return parent, false
+	if g.GetParentRegion() == "" || l.store == s.cfg.Core {
+		return parent, false, false
 	}
 	parent = locateIn(s.cfg.Core, byAccessor(g.GetParent()))
-	return parent, parent.Token == nil || parent.Policy().Ended(parent.Token, time.Now())
+	all, a := parent.Policy(), rbac.AncestryOf(g.GetParentRegion())
+	in, _ := l.Namespace()
+	tenant, _ := all.TenantID(in.Tenant)
+	if all.IsOrigin(a.Origin) && !all.Superseded(tenant, a.Root(g.GetParent())) && (parent.Token != nil || a.Origin == s.cfg.Core.Origin()) {
+		return parent, false, parent.Token == nil || all.Ended(parent.Token, time.Now())
+	}
+	parent.Token, ended = all.SharedParent(tenant, a, g.GetParent(), time.Now())
+	return parent, parent.Token != nil, ended
 }
 
-// LimitOf returns the realm and the grant of a token of the group, and its parent in this region if that limits it.
-func (s *Service) LimitOf(accessor string) (r *Realm, g *pb.StoredGrant, parent *access.Principal) {
-	l, err := s.WithAccessor(accessor)
-	if err != nil || l.Token == nil {
-		return nil, nil, nil
-	}
-	creator, ended := s.regionalParent(l)
-	if ended || creator.Token == nil || s.principal(l).Limit == nil {
-		return nil, nil, nil
-	}
-	return s.realmOfToken(l), l.GetGrant(), new(s.principal(creator))
-}
-
-// ended is Ended for a token whose first ancestor may have a parent in this region.
+// ended is Ended for a token whose first ancestor may have a parent in a region.
 func (s *Service) ended(l Located) bool {
 	if Ended(l.view, l.Token, time.Now()) {
 		return true
@@ -162,6 +153,6 @@ func (s *Service) ended(l Located) bool {
 	for parent := l.Policy().Parent(l.Token); parent != nil && l.store != s.cfg.Core; parent = l.Policy().Parent(parent) {
 		l.Token = parent
 	}
-	_, ended := s.regionalParent(l)
+	_, _, ended := s.regionalParent(l)
 	return ended
 }

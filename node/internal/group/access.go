@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"slices"
 
 	"supercluster/federation/peering"
@@ -10,10 +9,8 @@ import (
 	"supercluster/registry"
 )
 
-// HandleAccess sets the handler of noderpc.GroupAccess. Call it before Run.
-func (h *Host) HandleAccess(handle func(ctx context.Context, from string, payload []byte) ([]byte, error)) {
-	h.access = handle
-}
+// HandleAccess sets what answers the calls about shared access. Call it before Run.
+func (h *Host) HandleAccess(sender *sharedaccess.Sender) { h.access = sender }
 
 // AccessStore implements sharedaccess.Group.
 func (h *Host) AccessStore() (sharedaccess.GroupStore, error) {

@@ -37,6 +37,9 @@ type question struct {
 	Source bool `json:"source,omitempty"`
 	// Home is the epoch of the placement, if that has the group as the home.
 	Home uint64 `json:"home,omitempty"`
+	// Access and Dependents are the calls of a former member. They have their own answers.
+	Access     json.RawMessage `json:"access,omitempty"`
+	Dependents *dependentsCall `json:"dependents,omitempty"`
 }
 
 // report is the answer to a question.
@@ -235,8 +238,8 @@ func (h *Host) refusing(ctx context.Context) (names []string) {
 	return names
 }
 
-// answer tells a region whether the group needs its hold of a namespace.
-func (r *replica) answer(ctx context.Context, _ [16]byte, tenant uint32, payload []byte) ([]byte, error) {
+// answer tells a region whether the group needs its hold of a namespace. It also answers former members.
+func (r *replica) answer(ctx context.Context, from [16]byte, tenant uint32, payload []byte) ([]byte, error) {
 	var q question
 	if json.Unmarshal(payload, &q) != nil {
 		return nil, fault.New(fault.Invalid, "a question about a namespace is malformed")
@@ -246,6 +249,9 @@ func (r *replica) answer(ctx context.Context, _ [16]byte, tenant uint32, payload
 		return nil, err
 	}
 	name, _ := r.views.View().TenantName(tenant)
+	if q.Access != nil || q.Dependents != nil {
+		return r.answerFormer(ctx, from, registry.NamespaceOf(name, q.Namespace), q)
+	}
 	needed := all.namespaces[registry.NamespaceOf(name, q.Namespace)].State != stateOff
 	return json.Marshal(report{Needed: needed, Revision: r.store.Freshness().Positions.Data})
 }

@@ -18,11 +18,13 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/transfer"
 	"supercluster/internal/tasks/leading"
+	"supercluster/node/internal/sharedaccess"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/live"
+	"supercluster/registry/rbac"
 	"supercluster/secrets/ca"
 	"supercluster/secrets/keyring"
 	"supercluster/xds/rollouts"
@@ -56,8 +58,8 @@ type Config struct {
 	// Ring is the key ring of the region, and Data its store with those keys.
 	Ring *keyring.Ring
 	Data transfer.Store
-	// ExceedsParent is that method of the region's API server.
-	ExceedsParent func(accessor string) bool
+	// Ancestry is the method VaultAncestry of the region's API server.
+	Ancestry func(ctx context.Context, in registry.NamespaceKey, all *rbac.Policy, parent *rbac.Token, demand []byte) (rbac.Ancestry, error)
 	// Services creates those of a replica.
 	Services func(Base) (Services, error)
 	// Credentials adds the identity and the TLS settings of a group to the configuration of its federation.
@@ -78,7 +80,9 @@ type Host struct {
 	// founding serializes the creation of groups.
 	founding sync.Mutex
 	space    shortage
-	access   func(ctx context.Context, from string, payload []byte) ([]byte, error)
+	access   *sharedaccess.Sender
+	// hasDependents says for an outsideKey whether anything in that namespace depends on a token of this region.
+	hasDependents sync.Map
 
 	mu sync.Mutex
 	// founded is a group that this server has created, and that is not a peer yet.
@@ -115,6 +119,7 @@ func (h *Host) Run(ctx context.Context) error {
 	tidying.Go(func() { leading.While(ctx, h.cfg.Region.Leads, h.tidy) })
 	tidying.Go(func() { leading.While(ctx, h.cfg.Region.Leads, h.copyRollouts) })
 	tidying.Go(func() { leading.While(ctx, h.cfg.Region.Leads, h.tendData) })
+	tidying.Go(func() { h.watchFormerDependents(ctx) })
 	for ctx.Err() == nil {
 		_, changed := h.cfg.Federation.Homes().List()
 		h.removeFolders()

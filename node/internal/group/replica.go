@@ -159,7 +159,7 @@ func (r *replica) federate(id *ca.Identity, node string) (*ca.Issuer, error) {
 	}
 	r.federation = f
 	r.store.Handle(noderpc.GroupAdmin, r.handleAdmin)
-	r.store.Handle(noderpc.GroupAccess, r.host.access)
+	r.store.Handle(noderpc.GroupAccess, r.host.access.HandleGroup)
 	r.store.Handle(rollouts.MethodStatus, r.host.cfg.Rollouts.HandleCopyStatus)
 	r.store.Handle(noderpc.Ages, f.HandleAges)
 	r.store.Handle(noderpc.Reach, f.HandleReach)

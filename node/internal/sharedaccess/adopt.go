@@ -34,6 +34,7 @@ const (
 // Pending lists the tenants in which this region can adopt something from another one.
 func (s *Sender) Pending(ctx context.Context, from [16]byte) (tenants []uint32, err error) {
 	h, err := s.holdingsOf(ctx, hex.EncodeToString(from[:]))
+	s.noteGroups(ctx, h)
 	for _, b := range h.bundles {
 		if s.obstacle(h, b) == "" {
 			tenants = append(tenants, b.tenant)
@@ -47,6 +48,7 @@ func (s *Sender) Pending(ctx context.Context, from [16]byte) (tenants []uint32, 
 func (s *Sender) Adopt(ctx context.Context, from [16]byte, principal string, dryRun bool, progress *pb.MoveProgress) error {
 	lost := hex.EncodeToString(from[:])
 	h, err := s.holdingsOf(ctx, lost)
+	s.noteGroups(ctx, h)
 	for i := 0; err == nil && i < len(h.bundles); i++ {
 		b := h.bundles[i]
 		if reason := s.obstacle(h, b); reason != "" || dryRun {
@@ -72,6 +74,8 @@ func (s *Sender) obstacle(h *holdings, b *bundle) string {
 		return here + " must finish its upgrade first"
 	case survives && slices.Contains(members, h.region.Region.GetId()) && !slices.Contains(members, s.self):
 		return here + " is no member of the group that stores them, so its copies may be outdated"
+	case b.inGroup:
+		return here + " is no member of the group that may have changed them; run the command in a member"
 	case p.Ceiling(b.tenant, h.region.Region.GetId()) == nil:
 		return fmt.Sprintf("%s does not accept shared access from region %s; see `supercluster tenant link --accept-access`",
 			here, h.region.Name)

@@ -31,6 +31,8 @@ type bundle struct {
 	digest       [sha256.Size]byte
 	// revoked has the accessors of the tokens that the group has revoked. Their origin may never learn that from the group.
 	revoked []string
+	// inGroup is set if a group that this region is not in may have newer versions.
+	inGroup bool
 }
 
 type bundleID struct {
@@ -68,7 +70,7 @@ func (s *Sender) holdingsOf(ctx context.Context, id string) (*holdings, error) {
 		}
 	}
 	for h := range view.Policy().Versioned() { // the group's versions replace the replicas
-		if h.Home == region.Alias && !h.Own() {
+		if h.Home == region.Alias {
 			key := record.Key{Tenant: h.Item.Tenant, Kind: record.KindAccessReplica, Name: h.Item.String()}
 			v := view.Policy().Version(h)
 			c.addReplica(&record.Record{Key: key, Value: v.Value})

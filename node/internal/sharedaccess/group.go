@@ -39,6 +39,10 @@ type Group interface {
 	AccessOf(tenant string) (members []string, survives bool)
 	// MayBeMember reports whether this server hosts groups, and has recovered a peer that could be one.
 	MayBeMember() bool
+	// MayHaveLeft reports whether this region is outside a group of a tenant whose members have changed.
+	MayHaveLeft(tenant string) bool
+	// AskAboutAccess calls Sender.AnswerFormer in that group.
+	AskAboutAccess(ctx context.Context, tenant string, call []byte) ([]byte, error)
 }
 
 // tenantState is what a group has to do with a tenant.
@@ -47,6 +51,8 @@ type tenantState struct {
 	members []string
 	// member is set if this region is one, and survives if the group also stores the tenant's shared access.
 	member, survives bool
+	// former is set if this region may have been one.
+	former bool
 }
 
 func (s *Sender) tenantState(view *registry.View, tenant uint32) (t tenantState) {
@@ -54,7 +60,7 @@ func (s *Sender) tenantState(view *registry.View, tenant uint32) (t tenantState)
 		t.name = name
 		t.members, t.survives = s.cfg.Group.AccessOf(name)
 		t.member = slices.Contains(t.members, s.self)
-		t.survives = t.survives && t.member
+		t.survives, t.former = t.survives && t.member, !t.member && s.cfg.Group.MayHaveLeft(name)
 	}
 	return t
 }
@@ -90,7 +96,8 @@ func (s *Sender) Prepare(ctx context.Context, txn *record.Txn) (confirm func(con
 		if c.Revoked == "" {
 			if _, err := s.exchange(ctx, c.Homed, afterGroup); err != nil {
 				return nil, fault.Wrap(fault.Unavailable, err, "cannot reach the group that stores the shared %s; nothing was changed", c.Item.Type).
-					WithHint("a majority of the group's voters must be reachable; see `supercluster federation status`")
+					WithHint("a majority of the group's voters must be reachable; see `supercluster federation status`. " +
+						"A member that reaches them can change an existing one as NAME@ORIGIN")
 			}
 		}
 		if !c.Own() {
@@ -127,14 +134,27 @@ func (s *Sender) confirm(ctx context.Context, c rbac.Change) error {
 	}
 	ctx, cancel = context.WithTimeout(ctx, membersWithin)
 	defer cancel()
-	var calls sync.WaitGroup
-	for _, node := range x.store.Alive() {
-		// A server that does not respond follows the group by itself.
-		calls.Go(func() { _, _ = x.store.Call(ctx, node, noderpc.GroupAccess, []byte(x.key.Name)) })
+	if x.remote {
+		_, _ = s.askGroup(ctx, x.tenant.name, formerCall{Item: x.Item.String(), Spread: true}) // the members follow in any case
+		return nil
 	}
-	calls.Go(func() { _ = s.derive(ctx) })
-	calls.Wait()
+	var deriving sync.WaitGroup
+	deriving.Go(func() { _ = s.derive(ctx) })
+	spread(ctx, x.store, x.key)
+	deriving.Wait()
 	return nil
+}
+
+// spread waits briefly until the servers of the members have the group's version of an item.
+func spread(ctx context.Context, store GroupStore, key record.Key) {
+	ctx, cancel := context.WithTimeout(ctx, membersWithin)
+	defer cancel()
+	var calls sync.WaitGroup
+	for _, node := range store.Alive() {
+		// A server that does not respond follows the group by itself.
+		calls.Go(func() { _, _ = store.Call(ctx, node, noderpc.GroupAccess, []byte(key.Name)) })
+	}
+	calls.Wait()
 }
 
 // HandleGroup responds when this server's view has the group's version of an item. The payload is the name of its setting.

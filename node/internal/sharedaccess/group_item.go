@@ -48,9 +48,10 @@ type exchange struct {
 	occasion occasion
 	view     *registry.View
 	tenant   tenantState
-	// store is nil if the group has nothing to do with the item.
-	store GroupStore
-	key   record.Key
+	// store is nil if the group has nothing to do with the item, and if remote is set, for an own item of a former member.
+	store  GroupStore
+	key    record.Key
+	remote bool
 
 	local, group rbac.Version
 	// record has the stored record of this region's own item.
@@ -102,13 +103,19 @@ func (x *exchange) load(ctx context.Context, wait bool) (err error) {
 			return err
 		}
 		if !wait {
-			err = x.loadGroup()
+			x.group, err = readGroup(x.store, x.key)
 		}
 		if err == nil && (wait || x.group.Number == 0 && x.local.Number != 0 && !x.Own()) {
 			if _, err = x.store.Linearize(ctx); err == nil {
-				err = x.loadGroup()
+				x.group, err = readGroup(x.store, x.key)
 			}
 		}
+	} else if x.remote = x.Own() && x.tenant.former; x.remote {
+		var answer formerAnswer
+		answer, err = x.askGroup(ctx, x.tenant.name, formerCall{Item: x.Item.String()})
+		x.group = answer.Version
+	} else if known && x.tenant.former {
+		err = x.deliverRevocation(ctx, home.Region.GetId())
 	} else if _, err = x.cfg.Group.AccessStore(); fault.Is(err, fault.NotHome) || !known {
 		err = nil
 	}
@@ -118,12 +125,13 @@ func (x *exchange) load(ctx context.Context, wait bool) (err error) {
 	return read(x.cfg.Region, x.loadRegion)
 }
 
-func (x *exchange) loadGroup() error {
-	return read(x.store, func(rows state.Reader) error {
-		r, _, err := state.Get(rows, x.key, 0)
-		x.group = rbac.DecodeVersion(r.Value, r.ModifyRevision)
+func readGroup(store GroupStore, key record.Key) (v rbac.Version, err error) {
+	err = read(store, func(rows state.Reader) error {
+		r, _, err := state.Get(rows, key, 0)
+		v = rbac.DecodeVersion(r.Value, r.ModifyRevision)
 		return err
 	})
+	return v, err
 }
 
 func (x *exchange) loadRegion(rows state.Reader) (err error) {
@@ -190,11 +198,11 @@ func (x *exchange) next() func(context.Context) error {
 		return nil
 	case group.Number == 0 && local.Number == 0:
 		if x.occasion == afterWrite || changed && x.verified {
-			return x.stage
+			return x.stageOn(local)
 		}
 		return nil
 	case changed && (group.Number == local.Number || group.Number == 0):
-		return x.stage
+		return x.stageOn(local)
 	case group.Number == local.Number:
 		if x.occasion == inQuietScan && x.leaves() {
 			return func(ctx context.Context) error { return x.storeInGroup(ctx, rbac.Version{}) }
@@ -202,20 +210,54 @@ func (x *exchange) next() func(context.Context) error {
 		return nil
 	case group.Number <= local.Base:
 		return func(ctx context.Context) error { return x.storeInGroup(ctx, local) }
+	case x.prevails():
+		return x.stageOn(group)
 	}
 	return x.follow
 }
 
+// prevails reports whether a change in this region replaces a version of the group on which it was not based. A deletion wins over
+// a concurrent change. So does any later write of a home that did not know that the group has the item.
+func (x *exchange) prevails() bool {
+	local, group, r := x.local, x.group, &x.record
+	switch {
+	case x.Own() && bytes.Equal(r.value, group.Value):
+		return false
+	case x.Own() && local.Number == 0:
+		return r.written > max(x.fence.FencedAt, group.Number) && (r.value == nil || r.source.Attributes.Writer.Actor != actor)
+	case x.Own() && local.Value != nil:
+		return r.value == nil && r.written > max(x.fence.FencedAt, local.Number)
+	}
+	concurrent := local.Base != 0 && local.Base <= group.Base && group.Base < local.Number
+	return concurrent && local.Value == nil && group.Value != nil && local.Region == x.self && local.Number > x.fence.FencedAt &&
+		local.Revoked == rbac.AccessorIn(x.Item, group.Value)
+}
+
 // forgets reports whether this region deletes a version that the group does not have.
 func (x *exchange) forgets() bool {
-	if !x.Own() { // a revoked token must not return with its replica
-		return x.local.Revoked == "" || x.local.Revoked != rbac.AccessorIn(x.Item, x.replica)
+	if !x.Own() {
+		return !x.replicaIsOlder()
 	}
 	return x.local.Number <= x.fence.FencedAt || !x.tenant.survives && age(x.local) > quietFor ||
 		x.local.Value == nil && age(x.local) > keepEnded
 }
 
-// leaves reports whether the access replicas take over an item again. Its home decides that while it is a member.
+// replicaIsOlder reports whether the access replica may bring back another region's item that has ended. That of a home which is
+// heard is current, but a revoked token must never return.
+func (x *exchange) replicaIsOlder() bool {
+	home, known := x.view.RegionAt(x.Home)
+	switch {
+	case !known || x.replica == nil || x.local.Value != nil:
+		return false
+	case x.local.Revoked != "" && x.local.Revoked == rbac.AccessorIn(x.Item, x.replica):
+		return true
+	}
+	silence, heard := x.cfg.Silence(home.ID)
+	return !heard || silence > groupWithin
+}
+
+// leaves reports whether the access replicas take over an item again. Its home decides that, unless it has left the group and
+// nothing would change.
 func (x *exchange) leaves() bool {
 	switch {
 	case age(x.group) < quietFor || x.fence.Fence != record.FenceNone:
@@ -224,19 +266,23 @@ func (x *exchange) leaves() bool {
 		return (!x.tenant.survives || x.group.Value == nil && age(x.group) > keepEnded) && x.settled()
 	}
 	home, known := x.view.RegionAt(x.Home)
-	if !known || x.homeIsMember() {
-		return false
-	}
-	// The replicas of a former member that responds are at least as new as its own last version.
-	silence, heard := x.cfg.Silence(home.ID)
-	return bytes.Equal(x.replica, x.group.Value) || x.group.Region == home.Region.GetId() && heard && silence < groupWithin
+	return known && !x.homeIsMember() && bytes.Equal(x.replica, x.group.Value) &&
+		(!x.tenant.survives || x.view.Policy().AdoptedFrom(x.Item.Tenant, home.Region.GetId()))
 }
 
-// stage makes the record of this region's item its version.
-func (x *exchange) stage(ctx context.Context) error {
+// stageOn returns the write that makes the record of this region's item its version, or ends the item of another region.
+func (x *exchange) stageOn(base rbac.Version) func(context.Context) error {
+	return func(ctx context.Context) error { return x.stage(ctx, base) }
+}
+
+func (x *exchange) stage(ctx context.Context, base rbac.Version) error {
+	if !x.Own() {
+		by := record.Writer{Time: time.Now().UnixNano(), Actor: x.local.Actor}
+		return x.storeHere(ctx, base.Next(x.Item, nil, x.self, by), &record.Txn{})
+	}
 	source, txn := &x.record.source, &record.Txn{}
 	by := record.Writer{Time: time.Now().UnixNano(), Actor: source.Attributes.Writer.Actor}
-	next := x.local.Next(x.Item, x.record.value, x.self, by)
+	next := base.Next(x.Item, x.record.value, x.self, by)
 	next.Unshared = x.record.value == nil && source.ModifyRevision != 0
 	rbac.Require(txn, x.Item.Key(), source.ModifyRevision)
 	return x.storeHere(ctx, next, txn)
@@ -265,8 +311,19 @@ func (x *exchange) storeHere(ctx context.Context, v rbac.Version, txn *record.Tx
 }
 
 func (x *exchange) storeInGroup(ctx context.Context, v rbac.Version) error {
+	if !x.remote {
+		return writeGroup(ctx, x.store, x.key, x.group, v)
+	}
+	_, err := x.askGroup(ctx, x.tenant.name, formerCall{Item: x.Item.String(), Store: &v, Replaces: x.group.Number})
+	if fault.Is(err, fault.Conflict) {
+		return errAgain
+	}
+	return err
+}
+
+func writeGroup(ctx context.Context, store GroupStore, key record.Key, current, next rbac.Version) error {
 	txn := &record.Txn{Writer: record.Writer{Time: time.Now().UnixNano(), Actor: actor}}
-	x.group.Replace(txn, x.key, v)
+	current.Replace(txn, key, next)
 	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: groupKey(changedName)})
-	return commit(ctx, x.store, 0, txn)
+	return commit(ctx, store, 0, txn)
 }

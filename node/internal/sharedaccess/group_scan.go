@@ -120,13 +120,17 @@ func (s *Sender) mayBeBehind(tenant string) bool {
 		return false
 	}
 	// Data from before the loss may not show that the namespace survives.
-	if fence, err := s.federation(); err != nil || time.Since(time.Unix(0, fence.FencedAt)).Abs() < awaitAfterFence {
+	if fence, err := s.federation(); err != nil || justFenced(fence) {
 		return true
 	}
 	id, _ := view.Policy().TenantID(tenant)
 	began := s.began.Load()
 	return (began == 0 || time.Since(time.Unix(0, began)) < awaitAfterStart) &&
 		(s.tenantState(view, id).survives || view.Policy().HasVersions())
+}
+
+func justFenced(fence record.Federation) bool {
+	return time.Since(time.Unix(0, fence.FencedAt)).Abs() < awaitAfterFence
 }
 
 // hasCaughtUp reports whether this server has compared all items since it started, and since the region was last fenced.
@@ -182,6 +186,7 @@ func (c *scanner) scan(ctx context.Context, store GroupStore, why occasion) erro
 		return err
 	}
 	items, err := listItems(view, store)
+	err = errors.Join(err, c.listFormer(bounded, view, items))
 	tenants := map[uint32]tenantState{}
 	// Bindings go first, because a role is deleted only if none uses it.
 	for _, roles := range []bool{false, true} {

@@ -25,6 +25,11 @@ func (s *Sender) HandOver(
 	ctx context.Context, to [16]byte, dryRun bool, ask func([16]byte, *pb.AccessHandover) (string, error), progress *pb.MoveProgress,
 ) error {
 	successor := hex.EncodeToString(to[:])
+	if s.cfg.Views.View().Policy().HasVersions() {
+		bounded, cancel := context.WithTimeout(ctx, arriveWithin)
+		_ = (&scanner{Sender: s}).scan(bounded, nil, inScan) // the digest reveals a change of the group that this region lacks
+		cancel()
+	}
 	if !dryRun {
 		_, err := s.followPeers(ctx, s.cfg.Views.View(), successor, time.Now().UnixNano())
 		if err != nil && !fault.Is(err, fault.Conflict) {

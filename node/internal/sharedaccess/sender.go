@@ -12,7 +12,8 @@
 // like its own, followed by an rbac.Adoption. A region that follows stores and sends that adoption too.
 //
 // While a tenant's namespace `default` survives its region, the group also stores an rbac.Version of each item of its members.
-// They store those versions too, and prefer them to the replicas, which are still sent.
+// They store those versions too, and prefer them to the replicas, which are still sent. A region that has left the group
+// exchanges its own items with it until it has taken them out.
 //
 // Invariants:
 //
@@ -21,6 +22,7 @@
 //	I3 an access setting is removed when its tenant link or its peer is
 //	I4 an adopted token never exceeds the ceiling of any of its homes, and the record of its origin never applies again
 //	I5 a write of an item that the group stores is acknowledged only after the group has committed it
+//	I6 no item with a version that its home lacks leaves the group, and a deletion wins over a concurrent change
 //
 // A Sender is safe for concurrent use.
 package sharedaccess

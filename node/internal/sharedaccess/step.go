@@ -80,8 +80,10 @@ func (s *step) run(ctx context.Context, sender *Sender) error {
 	own := rbac.Homed{Item: s.item, Home: record.ScopeRegion}
 	inGroup := s.view.Policy().Version(own).Number != 0
 	if s.federation.FencedAt != 0 && !s.item.IsSetting() && slices.ContainsFunc(s.copies, stored.healed) &&
-		!sender.hasCaughtUp(s.federation) && (inGroup || sender.tenantState(s.view, s.item.Tenant).survives) {
-		return errAgain
+		!sender.hasCaughtUp(s.federation) {
+		if t := sender.tenantState(s.view, s.item.Tenant); inGroup || t.survives || t.former {
+			return errAgain
+		}
 	}
 	repair, err := s.repair()
 	if err != nil {
