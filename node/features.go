@@ -83,7 +83,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		newRemovalWatch(peers),
 		sharedAccess,
 		secretReplication,
-		newRetirement(e, peers, keys, later),
+		newRetirement(e, peers, keys, auditLog, api, later),
 		newSystemdStatus(e),
 	}
 	return features, &devmode.Node{

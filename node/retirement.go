@@ -1,17 +1,19 @@
 package node
 
 import (
+	"supercluster/audit"
 	"supercluster/federation"
 	"supercluster/node/internal/retirement"
 )
 
 // newRetirement creates what moves the data of this region when it retires. It sets later.mover if the region federates.
-func newRetirement(e env, peers *federation.Federation, keys encryption, later *late) feature {
+func newRetirement(e env, peers *federation.Federation, keys encryption, log *audit.Log, api *pendingAPI, later *late) feature {
 	if peers == nil {
 		return feature{}
 	}
 	later.mover = retirement.New(retirement.Config{
-		Region: e.region, Federation: peers, Ring: keys.ring, Data: keys.data(e), Log: e.log("federation"),
+		Region: e.region, Federation: peers, Ring: keys.ring, Data: keys.data(e), Log: e.log("federation"), Audit: log,
+		ExceedsParent: func(accessor string) bool { return api.server.ExceedsParent(accessor) },
 	})
-	return task("retirement", later.mover.Run)
+	return task("retirement", api.after(later.mover.Run))
 }

@@ -116,6 +116,9 @@ func (s *Server) VaultAncestry(in registry.NamespaceKey, all *rbac.Policy, paren
 	return vault.Ancestry(s.logins, in, all, parent, demand)
 }
 
+// ExceedsParent is vault.ExceedsParent.
+func (s *Server) ExceedsParent(accessor string) bool { return vault.ExceedsParent(s.logins, accessor) }
+
 // endDependents follows a revocation, and adds a warning to its response if the group has not taken part.
 func (s *Server) endDependents(ctx context.Context, resp any) {
 	revoked, _ := resp.(*pb.RevokeTokenResponse)

@@ -41,6 +41,12 @@ func Ancestry(service *logins.Service, in registry.NamespaceKey, all *rbac.Polic
 	return d.ancestry(service.Realm(logins.Vault, in), all, parent)
 }
 
+// ExceedsParent reports whether a token of this region has a permission that its parent lacks.
+func ExceedsParent(service *logins.Service, accessor string) bool {
+	r, g, parent := service.LimitOf(accessor)
+	return parent != nil && !demandOf(r, g.GetPolicies()).allows(r, parent)
+}
+
 func (d demand) ancestry(r *logins.Realm, all *rbac.Policy, parent *rbac.Token) rbac.Ancestry {
 	for parent.GetGrant().GetInherits() && all.Parent(parent) != nil {
 		parent = all.Parent(parent)
@@ -59,7 +65,11 @@ func (d demand) ancestry(r *logins.Realm, all *rbac.Policy, parent *rbac.Token) 
 }
 
 func (d demand) isMetBy(r *logins.Realm, sources []access.Source) bool {
-	parent := &access.Principal{Rights: access.NewRights(sources)}
+	return d.allows(r, &access.Principal{Rights: access.NewRights(sources)})
+}
+
+// allows reports whether a token with this demand can have a certain parent without being limited by it.
+func (d demand) allows(r *logins.Realm, parent *access.Principal) bool {
 	return !r.Limits(parent) || isRoot(parent, r) || !d.Root &&
 		logins.Review(parent, "the token", sourcesOf(r, "", vaultpolicy.Bound(d.Rules)), sourcesOf(r, defaultPolicy, standardRules)) == nil
 }

@@ -24,9 +24,9 @@ type Data interface {
 	Moves(*record.Record) bool
 	// Work fails as Busy until an order has been carried out. A check describes the data in progress.
 	Work(o DataOrder, progress *pb.MoveProgress) error
-	// End forgets the results of Work. With thaw, the region serves its data again, unless it has begun to leave.
+	// End forgets the results of Work. With thaw, the region serves its data again and withdraws the copies, unless it has begun to leave.
 	End(ctx context.Context, dryRun, thaw bool) error
-	// Answer answers DataOrder.Ask in the new home.
+	// Answer answers Adopter.AskAboutData in the new home.
 	Answer(context.Context, DataCall) ([]byte, error)
 }
 
@@ -34,11 +34,9 @@ type Data interface {
 type DataOrder struct {
 	RegionOrder
 	Write bool
-	// Ask calls the new home about a namespace, on the direct link.
-	Ask func(ctx context.Context, in Space, payload []byte) ([]byte, error)
 }
 
-// DataCall is a call of DataOrder.Ask whose principal is an operator of the tenant.
+// DataCall is a call of Adopter.AskAboutData whose principal is an operator of the tenant.
 type DataCall struct {
 	From                 [16]byte
 	Tenant               uint32
@@ -79,14 +77,12 @@ func (a *Adopter) moveData(o RegionOrder, write bool, progress *pb.MoveProgress)
 	if !o.MoveData {
 		return nil
 	}
-	ask := func(ctx context.Context, in Space, payload []byte) ([]byte, error) {
-		return a.askAboutData(ctx, o, in, payload)
-	}
-	return a.cfg.Data().Work(DataOrder{o, write, ask}, progress)
+	return a.cfg.Data().Work(DataOrder{o, write}, progress)
 }
 
-// askAboutData sends the global ID of the tenant, a line each for the namespace and the principal, and the payload.
-func (a *Adopter) askAboutData(ctx context.Context, o RegionOrder, in Space, payload []byte) ([]byte, error) {
+// AskAboutData calls the new home on the direct link. It sends the global ID of the tenant, a line each for the namespace and the
+// principal, and the payload.
+func (a *Adopter) AskAboutData(ctx context.Context, o RegionOrder, in Space, payload []byte) ([]byte, error) {
 	var head []byte
 	if err := a.cfg.Here.Read(func(r state.Reader) error {
 		ns, federated, err := state.ReadFederated(r, in.Tenant, in.Namespace)

@@ -3,10 +3,12 @@
 package node
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"supercluster/federation/adoption"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -15,11 +17,102 @@ func TestRetireData_AbandonedRunEndsItsFreeze(t *testing.T) {
 	dc1, dc2, _ := startSharingSites(t)
 	dc1.run("kv put k 1")
 	dc1.interruptRetirement(dc2)
+	dc2.prints("kv get k", "1")
 	dc1.restart(func() {})
 	dc1.prints("kv put k 2 --timeout 1s", "region dc1 retires")
 	wait.For(t, 2*time.Minute, "the freeze ends", func() bool { return !dc1.Running().Live.View().HasHolds() })
 	dc1.run("kv get k", "1")
 	dc1.run("kv put k 2")
+	dc2.until("gone: true", func() string { _, err := dc2.try("kv get k"); return fmt.Sprint("gone: ", err != nil) })
+}
+
+func TestRetireData_AbandonedCopiesAreWithdrawn(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, _ := startSharingSites(t, "vault")
+	dc2.trustsFully(dc1)
+	from, to := dc1.vaultAdmin(), dc2.vaultAdmin()
+	moving, staying := useUsualMounts(t, from, "cards"), useUsualMounts(t, to, "mail")
+	revoked := from.issued(t, "auth/approle/login", moving.login)
+	from.set(t, "sys/mounts/team", `{"type":"kv-v2"}`)
+	from.ok(t, "PUT team/data/db", kvValue("of team"))
+	from.ok(t, "PUT transit/keys/rotated", "")
+	for _, key := range []string{"changed", "dropped", "kept"} {
+		dc1.run("kv put " + key + " original")
+	}
+	dc1.interruptRetirement(dc2)
+	dc1.run("!kv put refused 1 --timeout 1s", "region dc1 retires")
+	dc2.prints("kv get kept", "original")
+	to.as(revoked.Token).ok(t, "POST auth/token/renew-self", "")
+	dc2.run("kv put changed later")
+	sealed := to.ok(t, "PUT transit/encrypt/rotated", jsonOf("plaintext", cardNumber)).text("ciphertext")
+	to.ok(t, "PUT transit/keys/rotated/rotate", "")
+
+	order := adoption.RegionOrder{Region: dc2.Running().Identity.RegionID, Principal: "ops"}
+	dc2.restart(func() { // a call without the data ends the freeze, and dc1 withdraws the copies later
+		_, err := dc1.Running().Federation.Adopter().Retire(dc1.ctx, dc1.Running().Identity.RegionID, order)
+		if !strings.Contains(fmt.Sprint(err), "cannot withdraw") {
+			t.Errorf("the retirement has ended with %v", err)
+		}
+		dc1.prints("kv get kept", "original")
+		revoked.set(t, "auth/token/revoke-self", "")
+	})
+	dc2.until("no secrets engine", func() string { return fmt.Sprint(to.send(t, "GET team/config", "")) })
+	to.as(revoked.Token).hasEnded(t)
+	to.steps(t, []vaultStep{
+		{"GET auth/approle/role/cards", "", 404, ""},
+		{"GET transit/keys/cards", "", 404, ""},
+		{"GET secret/data/roles/cards", "", 404, ""},
+		{"PUT transit/decrypt/rotated", jsonOf("ciphertext", sealed), 200, cardNumber},
+	})
+	staying.worksAt(t, to)
+	dc2.run("!kv get dropped")
+	dc2.run("kv get changed", "later")
+	dc2.run("audit list --method WithdrawData --verb delete -o json", `"dropped"`, `"transit/keys/cards"`)
+
+	dc1.run("kv delete dropped")
+	dc1.run("kv put kept 2")
+	dc1.run("!"+retireWithData, `in region dc2: Vault path "transit/keys/rotated", key "changed"`)
+	dc2.run("kv delete changed")
+	to.ok(t, "PUT transit/keys/rotated/config", `{"deletion_allowed":true}`)
+	to.want(t, "DELETE transit/keys/rotated", "", 204, "")
+
+	late := from.issued(t, "auth/approle/login", moving.login)
+	dc1.interruptRetirement(dc2)
+	dc2.prints("kv get kept", "2")
+	to.as(late.Token).set(t, "auth/token/revoke-self", "")
+	dc1.restart(func() { dc2.restart(func() {}) })
+	dc1.prints(retireWithData, "all peers have removed")
+	moving.worksAt(t, to)
+	to.as(revoked.Token).hasEnded(t)
+	to.as(late.Token).hasEnded(t)
+	to.want(t, "GET team/data/db", "", 200, "of team")
+	dc2.run("kv get changed", "original")
+	dc2.run("!kv get dropped")
+}
+
+func TestRetireData_DatabaseLeases(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, _ := startSharingSites(t, "vault")
+	dc2.trustsFully(dc1)
+	db, to := startVaultDatabase(t, dc1.vaultAdmin()), dc2.vaultAdmin()
+	to.set(t, "sys/mounts/database", `{"type":"database"}`)
+	db.policy(t, "orders", `path "database/creds/app" {capabilities=["read"]}`)
+	app := db.issued(t, "auth/token/create", `{"policies":["orders"]}`)
+	ofAdmin, ofApp := db.issue(t, db.vaultEndpoint, "creds/app"), db.issue(t, app.vaultEndpoint, "creds/app")
+	dc1.run(retireWithData, "all peers have removed")
+
+	db.vaultEndpoint = to
+	to.want(t, "GET database/creds/app", "", 500, "loopback")
+	to.set(t, "database/config/main", `{"password":"CANARY-admin"}`)
+	for _, login := range []vaultReply{ofAdmin, ofApp, db.issue(t, to, "creds/app")} {
+		to.ok(t, "PUT sys/leases/renew", leaseBody(login))
+		if !db.works(t, login.text("username"), login.text("password")) {
+			t.Errorf("the login of %s has stopped working", login.LeaseID)
+		}
+	}
+	to.as(app.Token).set(t, "auth/token/revoke-self", "")
+	to.set(t, "sys/leases/revoke", leaseBody(ofAdmin))
+	db.awaitDropped(t, ofAdmin, ofApp)
 }
 
 func TestRetireData_SkipsSurvivingNamespaces(t *testing.T) {

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"supercluster/federation/adoption"
+	"supercluster/region/record"
 )
 
 const retireWithData = "region retire dc1 --to dc2 --move-data"
@@ -127,9 +129,9 @@ func TestRetireData_MovesTheStateOfAllAPIs(t *testing.T) {
 	dc2.trustsFully(dc1)
 
 	dc2.run("kv put app taken")
-	to.want(t, "POST sys/mounts/pay", `{"type":"transit"}`, 204, "")
+	to.want(t, "POST sys/mounts/pay", `{"type":"kv"}`, 204, "")
 	for _, flag := range []string{" --dry-run", " --force"} {
-		dc1.run("!"+retireWithData+flag, `are in use in region dc2: Vault mount "pay/", key "app"`)
+		dc1.run("!"+retireWithData+flag, `are in use in region dc2: Vault mount "pay/" (different type), key "app"`)
 	}
 	dc2.run("kv get app", "taken")
 	to.want(t, "GET sys/policies/acl/reader", "", 404, "")
@@ -164,33 +166,14 @@ func TestRetireData_MovesTheStateOfAllAPIs(t *testing.T) {
 	dc2.put("shared", "written in dc2")
 	dc1.run("!kv put late lost --timeout 1s", "region dc1 retires")
 	dc1.run(retireWithData, "all peers have removed")
-}
-
-func TestRetireData_Interrupted(t *testing.T) {
-	t.Parallel()
-	dc1, dc2, _ := startSharingSites(t)
-	dc1.run("kv put kept 1")
-	dc1.run("kv put dropped 1")
-	dc1.put("db", "example")
-	dc1.interruptRetirement(dc2)
-	dc1.run("!kv put refused 1 --timeout 1s", "region dc1 retires")
-	dc2.prints("kv get dropped", "1")
-
-	dc1.run("!region retire dc1 --to dc2", "exist only in region dc1") // which ends the freeze
-	dc1.run("kv delete dropped")
-	dc1.run("kv put kept 2")
-	dc1.run("kv put added 3")
-	dc1.run("!"+retireWithData, `key "dropped" (deleted since an earlier run copied it), key "kept"`)
-	dc2.run("kv delete dropped")
-	dc2.run("kv delete kept")
-
-	dc1.interruptRetirement(dc2)
-	dc1.restart(func() { dc2.restart(func() {}) })
-	dc1.prints(retireWithData, "all peers have removed")
-	dc2.run("kv get kept", "2")
-	dc2.run("kv get added", "3")
-	dc2.run("!kv get dropped")
-	dc2.reads("db", 1, "example")
+	for _, s := range []sharingSite{dc1, dc2} { // nothing could withdraw the data any more
+		s.until("false", func() string {
+			return fmt.Sprint(slices.ContainsFunc(s.records(record.KindSetting), func(r record.Record) bool {
+				return strings.HasPrefix(r.Key.Name, "retirement-")
+			}))
+		})
+	}
+	dc2.run("kv get app", "moved")
 }
 
 func TestRetireData_Obstacles(t *testing.T) {

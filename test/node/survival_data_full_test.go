@@ -97,6 +97,7 @@ func TestSurvival_KilledWhileDataMoves(t *testing.T) {
 	b := dc1.furnish()
 	check := dc1.writeUntilStopped("load/", true)
 	for n, victim := range all {
+		all[1].succeeds(fmt.Sprintf("secret put merged%d v=of-dc2", n))
 		for _, command := range []string{enableSurvival, "namespace federate default --survive node --home dc1"} {
 			other, ended := all[(n+1)%3], make(chan struct{})
 			go func() {
@@ -117,6 +118,7 @@ func TestSurvival_KilledWhileDataMoves(t *testing.T) {
 			importOK(0, victim.Start(t.Context()))
 			other.succeeds(command)
 			dc1.has(b)
+			dc1.shows(fmt.Sprintf("secret get merged%d --field v", n), "of-dc2")
 		}
 	}
 	check(dc1)
@@ -131,10 +133,7 @@ func TestSurvival_NamesWhatCannotMove(t *testing.T) {
 	dc2.shows(enableSurvival, "session "+id+" of ")
 	dc1.wantConsul(http.MethodPut, "session/destroy/"+id, "", "200")
 
-	dc2.do("secret put b v=1")
-	dc2.rejects(enableSurvival, "only one region")
 	dc1.do("delete secret a")
-	dc2.do("delete secret b")
 	for _, r := range []meshRegion{dc3, dc4} {
 		r.do("secret put c v=1")
 		dc2.rejects(enableSurvival, "not one of the regions that would store them")

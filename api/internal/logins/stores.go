@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
 
@@ -143,6 +145,19 @@ func (s *Service) regionalParent(l Located) (parent Located, shared, ended bool)
 	}
 	parent.Token, ended = all.SharedParent(tenant, a, g.GetParent(), time.Now())
 	return parent, parent.Token != nil, ended
+}
+
+// LimitOf returns the realm and the grant of a token of this region, and its parent if that limits it.
+func (s *Service) LimitOf(accessor string) (r *Realm, g *pb.StoredGrant, parent *access.Principal) {
+	l := locateIn(s.cfg.Core, byAccessor(accessor))
+	if l.Token == nil || s.principal(l).Limit == nil {
+		return nil, nil, nil
+	}
+	creator := Located{l.Policy().Parent(l.Token), l.store, l.view}
+	if creator.Token == nil {
+		return nil, nil, nil
+	}
+	return s.realmOfToken(l), l.GetGrant(), new(s.principal(creator))
 }
 
 // ended is Ended for a token whose first ancestor may have a parent in a region.

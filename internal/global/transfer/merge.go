@@ -38,18 +38,23 @@ type Parcel struct {
 	Flags     uint64         `json:"flags,omitempty"`
 	LockIndex uint64         `json:"lock_index,omitempty"`
 	Lineage   record.Lineage `json:"lineage,omitzero"`
+	// Size is that of the stored value.
+	Size uint32 `json:"size,omitempty"`
 }
 
 func (p Parcel) id() ID { return ID{p.Kind, string(p.Name)} }
 
-// Merge is one call of a merge. A call with neither Items nor Gone compares the outlines, and must come first.
+// Merge is one call of a merge. A call without Items compares the outlines, and must come first.
 type Merge struct {
 	From Outline `json:"from"`
 	// Write is false for a check, whose items have no Secret, and the SHA-256 instead of the value of a key.
 	Write bool     `json:"write,omitempty"`
 	Items []Parcel `json:"items,omitempty"`
-	// Gone names records that an earlier merge has sent, and that have been deleted since.
-	Gone []Parcel `json:"gone,omitempty"`
+	// Joins repeats Merged.Joins of the first call.
+	Joins string `json:"joins,omitempty"`
+	// Run identifies an attempt to retire. With Withdraw, the call only asks for Space.Withdraw.
+	Run      uint64 `json:"run,omitempty"`
+	Withdraw bool   `json:"withdraw,omitempty"`
 }
 
 // Offer is what a space sends in a merge.
@@ -58,10 +63,12 @@ type Offer struct {
 	Counts  []Count
 	// Rotating names the secrets whose rotation is paused when they arrive.
 	Rotating []string
-	// Orphans counts the tokens whose parents stay behind.
-	Orphans int
+	// Orphans has the accessors of the tokens whose parents stay behind.
+	Orphans []string
 
 	space *Space
+	// member is set if the receiver is the group of this region.
+	member bool
 	// entries is in the order of writing.
 	entries []entry
 }
@@ -100,18 +107,25 @@ func rankOf(id ID) int {
 		id.Kind == record.KindSecretValue,
 		id.Kind == record.KindVaultEngine && strings.HasPrefix(id.Name, "mount/"),
 		id == tableID,
-		id == consulSettingsID || id.Kind == record.KindSetting && strings.HasPrefix(id.Name, vaultRealm+"policy/"),
+		id == consulSettingsID || id == methodID(tokenMethod) ||
+			id.Kind == record.KindSetting && strings.HasPrefix(id.Name, vaultRealm+"policy/"),
 		id.Kind == record.KindSetting,
 		id.Kind == record.KindSecret,
 		id.Kind == record.KindToken,
 		id.Kind == record.KindVaultEngine,
 		id.Kind == record.KindKV,
+		id.Kind == record.KindCertificate,
 	}, true)
 }
 
-// Offer lists what a merge takes. The view of the store must be current.
-func (s *Space) Offer() (*Offer, error) {
-	o := &Offer{space: s}
+// Offer lists what a merge into another region takes. The view of the store must be current.
+func (s *Space) Offer() (*Offer, error) { return s.offer(false) }
+
+// OfferAsMember is Offer for the group of this region. That takes all data as it is, apart from the copies that follow their homes.
+func (s *Space) OfferAsMember() (*Offer, error) { return s.offer(true) }
+
+func (s *Space) offer(member bool) (*Offer, error) {
+	o := &Offer{space: s, member: member}
 	var err error
 	if o.Outline, err = s.outline(true); err != nil {
 		return nil, err
@@ -120,10 +134,11 @@ func (s *Space) Offer() (*Offer, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !s.offers(rec) {
-			continue
+		takes, err := o.takes(rec)
+		if takes && err == nil {
+			err = o.add(rec)
 		}
-		if err := o.add(rec); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -134,19 +149,32 @@ func (s *Space) Offer() (*Offer, error) {
 	return o, nil
 }
 
-func (s *Space) offers(rec *record.Record) bool {
+func (o *Offer) takes(rec *record.Record) (bool, error) {
+	s := o.space
 	switch kind := rec.Key.Kind; {
+	case kind == record.KindSecretValue && isMaterial(rec.Key.Name):
+		return true, nil
 	case kind == record.KindSecretValue:
-		name, _, _ := strings.Cut(rec.Key.Name, "\x00")
-		secret, exists := s.view.Secret(s.in, name)
-		return isMaterial(name) || exists && isRegional(secret.Message)
+		secret, err := s.get(secretOf(rec.Key.Name))
+		if secret == nil {
+			return false, err
+		}
+		return o.takes(secret)
 	case kind == record.KindToken:
 		t := s.view.Policy().TokenAt(rec.Key)
-		return t != nil && !s.view.Policy().Ended(t, time.Now())
+		return t != nil && !s.view.Policy().Ended(t, time.Now()), nil
 	case kind == record.KindSetting:
-		return state.RoutedName(rec) != ""
+		return state.RoutedName(rec) != "", nil
+	case o.member && (kind == record.KindSecret || kind == record.KindCertificate):
+		return s.followed(rec) == "", nil
 	}
-	return Merges(rec)
+	return Merges(rec), nil
+}
+
+// secretOf returns the secret to which the name of a version belongs.
+func secretOf(version string) ID {
+	name, _, _ := strings.Cut(version, "\x00")
+	return ID{record.KindSecret, name}
 }
 
 // isMaterial reports whether the name of a secret's version is that of a transit key.
@@ -162,8 +190,11 @@ func (o *Offer) add(rec *record.Record) error {
 		}
 		o.Counts[at].Count++
 	}
-	if id.Kind == record.KindToken && s.losesParent(s.view.Policy().TokenAt(rec.Key)) {
-		o.Orphans++
+	if o.member {
+		return nil
+	}
+	if t := s.view.Policy().TokenAt(rec.Key); id.Kind == record.KindToken && s.losesParent(t) {
+		o.Orphans = append(o.Orphans, t.Accessor)
 	}
 	if m := (&pb.Secret{}); id.Kind == record.KindSecret && proto.Unmarshal(rec.Value, m) == nil {
 		if m.GetStatus().GetRotation().GetPending() != "" {
@@ -183,15 +214,15 @@ func (s *Space) losesParent(t *rbac.Token) bool {
 	return t.GetGrant().GetParent() != "" && (parent == nil || parent.IsRegional() || parent.GetGrant().GetNamespaceId() != s.namespace)
 }
 
-// Batches returns the calls with the items, each of which has one kind.
-func (o *Offer) Batches(ctx context.Context, write bool) iter.Seq2[Merge, error] {
+// batches returns the calls with the items, each of which has one rank.
+func (o *Offer) batches(ctx context.Context, write bool) iter.Seq2[Merge, error] {
 	return func(yield func(Merge, error) bool) {
 		from := o.Outline
 		from.Policies, from.Undefined = nil, nil
 		for rest := o.entries; len(rest) > 0; {
 			m, rank := Merge{From: from, Write: write}, rest[0].rank
 			for size := 0; len(rest) > 0 && rest[0].rank == rank && len(m.Items) < batchRecords && size < batchBytes; rest = rest[1:] {
-				p, err := o.space.pack(ctx, rest[0].ID, write)
+				p, err := o.pack(ctx, rest[0].ID, write)
 				if err != nil {
 					yield(Merge{}, err)
 					return
@@ -205,7 +236,8 @@ func (o *Offer) Batches(ctx context.Context, write bool) iter.Seq2[Merge, error]
 	}
 }
 
-func (s *Space) pack(ctx context.Context, id ID, write bool) (Parcel, error) {
+func (o *Offer) pack(ctx context.Context, id ID, write bool) (Parcel, error) {
+	s := o.space
 	rec, err := s.get(id)
 	if err != nil {
 		return Parcel{}, err
@@ -214,7 +246,7 @@ func (s *Space) pack(ctx context.Context, id ID, write bool) (Parcel, error) {
 	if err != nil {
 		return Parcel{}, err
 	}
-	if t := s.view.Policy().TokenAt(rec.Key); id.Kind == record.KindToken && s.losesParent(t) {
+	if t := s.view.Policy().TokenAt(rec.Key); id.Kind == record.KindToken && !o.member && s.losesParent(t) {
 		change(x, func(m *pb.StoredToken) {
 			m.Grant.Parent, m.Grant.ParentRegion = "", ""
 			for ; t != nil; t = s.view.Policy().Parent(t) {
@@ -227,7 +259,7 @@ func (s *Space) pack(ctx context.Context, id ID, write bool) (Parcel, error) {
 	if !write {
 		x.conceal()
 	}
-	return Parcel{x.Kind, []byte(x.Name), x.Value, x.Secret, x.Flags, x.LockIndex, x.Lineage}, nil
+	return Parcel{x.Kind, []byte(x.Name), x.Value, x.Secret, x.Flags, x.LockIndex, x.Lineage, uint32(len(rec.Value))}, nil
 }
 
 // conceal gives an item the form that it has in a check. The record that a secret accompanies reveals a difference.
@@ -244,28 +276,4 @@ func (x *Item) conceal() {
 			user["key"], _ = json.Marshal(sum[:])
 		})
 	}
-}
-
-// Names returns the names of the items of a call, for a later Gone.
-func (m Merge) Names() (names []Parcel) {
-	for _, p := range m.Items {
-		if p.id() != tableID {
-			names = append(names, Parcel{Kind: p.Kind, Name: p.Name})
-		}
-	}
-	return names
-}
-
-// Gone returns those of some names that the offer no longer has.
-func (o *Offer) Gone(names []Parcel) (gone []Parcel, _ error) {
-	for _, p := range names {
-		rec, err := o.space.get(p.id())
-		if err != nil {
-			return nil, err
-		}
-		if rec == nil || p.Kind == record.KindToken && !o.space.offers(rec) {
-			gone = append(gone, p)
-		}
-	}
-	return gone, nil
 }

@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,14 +15,24 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
+	"supercluster/region/state"
 	"supercluster/registry/access"
-	"supercluster/registry/secretspec"
 )
 
-// This file is the side of a merge that receives. It trusts the sender only with the tenant, and within the ceiling of its link.
+// This file is the side of a merge that receives.
 
 // maxRevision bounds how far another region can raise the revisions, so that there is always room above them.
 const maxRevision = record.MaxRevision / 2
+
+// Sender is the region whose data a merge adds.
+type Sender struct {
+	ID    [16]byte
+	Actor string
+	// Ceiling is that of its tenant link, or nil.
+	Ceiling *access.RuleSet
+	// Member is set if the receiver is its group, which takes its records as they are.
+	Member bool
+}
 
 // Merged is the answer to a Merge. Nothing was written if it has an obstacle or conflicts.
 type Merged struct {
@@ -33,131 +41,142 @@ type Merged struct {
 	Conflicts []string `json:"conflicts,omitempty"`
 	// Widens is set if the logins of one region come to apply to data of the other.
 	Widens bool `json:"widens,omitempty"`
+	// Joins identifies which mounts and login methods of the two regions become one.
+	Joins string `json:"joins,omitempty"`
+	Room  Room   `json:"room,omitzero"`
+	// More is set if a withdrawal has not ended.
+	More bool `json:"more,omitempty"`
+	// Changed has the records that the call has stored or deleted, or has tried to, with the names that users know.
+	Changed []ID `json:"-"`
 }
 
-// merging is one call of Accept.
-type merging struct {
-	*Space
-	Merge
-	Merged
-	own Outline
-	// The tables of the receiver, of the sender, and of both.
-	before, sent, after vaultengines.Table
-	puts                []put
-}
+// Room compares what a merge adds to the usage of a tenant with its quota.
+type Room struct{ Adds, Used, Limit record.Usage }
 
-// put is a write that requires its record to be unchanged. The revision of a missing one is 0.
-type put struct {
-	*Item
-	revision uint64
-}
-
-// Accept checks or writes one call of a merge. ceiling is that of the sender's link, or nil. The view must be current.
-func (s *Space) Accept(ctx context.Context, call Merge, ceiling *access.RuleSet, actor string) (_ Merged, err error) {
-	m, opening := &merging{Space: s, Merge: call}, len(call.Items)+len(call.Gone) == 0
-	if call.From.Revision > maxRevision || len(call.Items) > batchRecords {
-		return m.Merged, fault.New(fault.Invalid, "the revision or the number of records is too high")
-	}
-	if m.own, err = s.outline(opening); err == nil {
-		err = m.mergeMounts()
-	}
-	if err == nil && opening {
-		return m.open(ctx, ceiling, actor)
-	}
-	for i := 0; err == nil && i < len(call.Items); i++ {
-		err = m.plan(ctx, call.Items[i], ceiling)
-	}
-	for i := 0; err == nil && i < len(call.Gone); i++ {
-		err = m.checkGone(call.Gone[i].id(), ceiling)
-	}
-	if err != nil || len(m.Conflicts) > 0 || !call.Write {
-		return m.Merged, err
-	}
-	return m.Merged, m.write(ctx, actor)
-}
-
-// open compares the outlines. For a write, it then raises the revision, so that fencing tokens keep increasing.
-func (m *merging) open(ctx context.Context, ceiling *access.RuleSet, actor string) (Merged, error) {
-	own, from := &m.own, &m.From
-	if err := checkCeiling(ID{Kind: record.KindKV}, ceiling); err != nil {
-		return Merged{}, err
-	}
-	m.Obstacle = own.obstacle(from)
-	m.Widens = from.hasLogins() && (own.Keys || own.Secrets || own.Mounts != nil) ||
-		own.hasLogins() && (from.Keys || from.Secrets || from.Mounts != nil)
-	if m.Obstacle != "" || !m.Write {
-		return m.Merged, nil
-	}
-	advance := &record.Advance{Revision: from.Revision + 1, Writer: record.Writer{Time: time.Now().UnixNano(), Actor: actor}}
-	_, err := m.Region.Propose(ctx, record.Op{Type: record.OpAdvance, Advance: advance})
-	return m.Merged, err
-}
-
-// mergeMounts reports the conflicts of the tables in the call that compares the outlines, and in the one that has the table.
-func (m *merging) mergeMounts() (err error) {
-	if m.before, err = vaultengines.ParseTable(m.own.Mounts); err != nil {
-		return err
-	}
-	if m.sent, err = vaultengines.ParseTable(m.From.Mounts); err != nil {
-		return err
-	}
-	var paths []string
-	m.after, paths = m.before.Merge(m.sent, m.own.Secrets || m.own.Vault, m.From.Secrets || m.From.Vault)
-	if len(m.Gone) > 0 || len(m.Items) > 0 && !slices.ContainsFunc(m.Items, func(p Parcel) bool { return p.id() == tableID }) {
-		return nil
-	}
-	for secret := range m.view.SecretsUnder(m.in, "") {
-		if path := m.after.PathOf(secret.Message); path != m.before.PathOf(secret.Message) && !slices.Contains(paths, path) {
-			paths = append(paths, path)
+// Check fails if the merge would exceed the quota.
+func (r Room) Check() error {
+	for l, limit := range r.Limit {
+		if limit > 0 && r.Adds[l] > 0 && r.Used[l]+r.Adds[l] > limit {
+			return fault.New(fault.Exhausted, "the tenant's quota max-%s is %d, the usage is %d, and the data adds %d",
+				record.Limit(l), limit, r.Used[l], r.Adds[l]).WithHint("raise it there with `supercluster tenant quota`, or delete data")
 		}
-	}
-	for _, path := range paths {
-		m.Conflicts = append(m.Conflicts, fmt.Sprintf("Vault mount %q", path))
 	}
 	return nil
 }
 
-// checkCeiling fails unless a link allows its region to write a record. Logins, policies and mounts can grant anything in the tenant.
-func checkCeiling(id ID, ceiling *access.RuleSet) error {
-	what, allowed := "the mounts, logins and policies of the Vault, Consul and etcd APIs", ceiling != nil && ceiling.Full()
-	switch {
-	case id.Kind == record.KindKV:
-		what, allowed = "keys", ceiling != nil && ceiling.AllowsAll(access.VerbPut, access.KindKV)
-	case id.Kind == record.KindSecret, id.Kind == record.KindSecretValue && !isMaterial(id.Name):
-		what, allowed = "secrets", ceiling != nil && ceiling.AllowsAll(access.VerbPut, record.KindSecret)
+// merging is one call of Accept or Withdraw.
+type merging struct {
+	*Space
+	Merge
+	Merged
+	sender Sender
+	own    Outline
+	// The tables of the receiver, of the sender, and of both.
+	before, sent vaultengines.Table
+	after        vaultengines.Union
+	// renames turns the names of the sender's mounts and login methods into those of the receiver's, and templates its policies.
+	renames   map[string]string
+	templates *strings.Replacer
+	changes   []edited
+	// mark stores how far a run has come, together with the changes.
+	mark *record.TxnOp
+}
+
+// edited is a write that requires its record to be unchanged. The revision of a missing one is 0.
+type edited struct {
+	*Item
+	revision uint64
+	deletes  bool
+}
+
+// Accept checks or writes one call of a merge. The view must be current.
+func (s *Space) Accept(ctx context.Context, call Merge, from Sender) (_ Merged, err error) {
+	m, opening := &merging{Space: s, Merge: call, sender: from}, len(call.Items) == 0
+	if call.From.Revision > maxRevision || len(call.Items) > batchRecords || len(call.From.Methods) > maxMethods {
+		return m.Merged, fault.New(fault.Invalid, "the revision or the number of records is too high")
 	}
-	if allowed {
-		return nil
+	if m.own, err = s.outline(opening); err == nil {
+		err = m.join()
 	}
-	return fault.New(fault.Denied, "the tenant link does not allow the retiring region to write %s", what)
+	if err == nil && opening {
+		return m.open(ctx)
+	}
+	if err == nil && m.Merged.Joins != call.Joins { // the earlier records would belong to no mount
+		err = fault.New(fault.Conflict, "a Vault mount or login method has been enabled or disabled meanwhile").WithHint("repeat the command")
+	}
+	for i := 0; err == nil && i < len(call.Items); i++ {
+		err = m.plan(ctx, call.Items[i])
+	}
+	if err == nil && !from.Member {
+		var n record.Counters
+		n, _, err = state.Count(s.rows, s.tenant, 0)
+		m.Room.Used, m.Room.Limit = n.Usage, record.Usage(n.Quota[:len(n.Usage)])
+	}
+	if err != nil || len(m.Conflicts) > 0 || !call.Write || len(m.changes) == 0 {
+		return m.Merged, err
+	}
+	if err = m.Room.Check(); err == nil && !from.Member {
+		err = m.noteArrivals(ctx)
+	}
+	if err == nil {
+		err = m.write(ctx, cmp.Or(m.own.EtcdEnabledAt, m.From.EtcdEnabledAt))
+	}
+	return m.Merged, err
+}
+
+// open compares the outlines. For a write, it then raises the revision, so that fencing tokens keep increasing.
+func (m *merging) open(ctx context.Context) (Merged, error) {
+	own, from := &m.own, &m.From
+	m.Widens = from.hasLogins() && (own.Keys || own.Secrets || own.Mounts != nil) ||
+		own.hasLogins() && (from.Keys || from.Secrets || from.Mounts != nil)
+	if m.sender.Member { // each region keeps that setting, and the group raises its revision by itself
+		own.Unrestricted = from.Unrestricted
+		m.Obstacle = own.obstacle(from, "another region", "this region")
+		return m.Merged, nil
+	}
+	if err := checkCeiling(ID{Kind: record.KindKV}, m.sender.Ceiling); err != nil {
+		return Merged{}, err
+	}
+	if m.Obstacle = own.obstacle(from, "the new home", "the retiring region"); m.Obstacle != "" || !m.Write {
+		return m.Merged, nil
+	}
+	advance := &record.Advance{Revision: from.Revision + 1, Writer: record.Writer{Time: time.Now().UnixNano(), Actor: m.sender.Actor}}
+	_, err := m.Region.Propose(ctx, record.Op{Type: record.OpAdvance, Advance: advance})
+	return m.Merged, err
 }
 
 // plan adds the write of an item, or its conflict, unless the space has the item.
-func (m *merging) plan(ctx context.Context, p Parcel, ceiling *access.RuleSet) error {
+func (m *merging) plan(ctx context.Context, p Parcel) error {
 	x := &Item{p.id(), p.Value, p.Secret, p.Flags, p.LockIndex, p.Lineage}
-	if err := checkCeiling(x.ID, ceiling); err != nil {
-		return err
+	if !m.sender.Member {
+		if err := cmp.Or(checkCeiling(x.ID, m.sender.Ceiling), m.confine(x)); err != nil {
+			return err
+		}
 	}
-	fits, err := m.confine(x)
-	if err != nil {
-		return err
-	}
+	m.rename(x)
 	old, err := m.get(x.ID)
-	switch {
+	switch fits := m.fits(x); {
 	case err != nil:
 		return err
 	case x.ID == tableID:
-		if value := m.after.Encode(); !bytes.Equal(value, m.before.Encode()) {
-			m.puts = append(m.puts, put{&Item{ID: tableID, Value: value}, revisionOf(old)})
-		}
+		m.planTable(old)
 		return nil
 	case fits && old == nil:
-		m.puts = append(m.puts, put{x, 0})
-		return nil
+		revoked, err := m.hasArrived(x)
+		if !revoked {
+			m.changes = append(m.changes, edited{Item: x})
+			m.charge(x, p.Size)
+		}
+		return err
 	case x.Kind == record.KindSecretValue: // a version never changes, and a comparison would let the sender test guesses
 		if old.CreateRevision == x.CreateRevision {
 			return nil
 		}
+	case x.Kind == record.KindSetting && strings.HasPrefix(x.Name, methodPrefix):
+		m.compareMethods(x, old)
+		return nil
+	case x.Kind == record.KindSetting && strings.HasPrefix(x.Name, reviewerPrefix): // the methods agree, so either JWT will do
+		return nil
 	case fits && m.owns(old):
 		have, err := m.export(ctx, old)
 		if err != nil {
@@ -172,12 +191,55 @@ func (m *merging) plan(ctx context.Context, p Parcel, ceiling *access.RuleSet) e
 			return nil
 		}
 	}
-	m.conflict(x.ID, "")
+	m.conflict(x.ID)
 	return nil
 }
 
-func (m *merging) conflict(id ID, more string) {
-	m.Conflicts = append(m.Conflicts, describe(id)+more)
+func (m *merging) planTable(old *record.Record) {
+	value := m.after.Encode()
+	if bytes.Equal(value, m.before.Encode()) {
+		return
+	}
+	x := &Item{ID: tableID, Value: value}
+	m.changes = append(m.changes, edited{x, revisionOf(old), value == nil})
+	if old == nil {
+		m.charge(x, 0)
+	} else {
+		m.Room.Adds[record.LimitBytes] += uint64(max(0, len(value)-len(old.Value)))
+	}
+}
+
+// fits reports whether an item is free of clashes with records of other names.
+func (m *merging) fits(x *Item) bool {
+	if secret := (&pb.Secret{}); x.Kind == record.KindSecret && proto.Unmarshal(x.Value, secret) == nil {
+		return m.after.PathOf(secret) == m.sent.PathOf(secret)
+	}
+	t := &pb.StoredToken{}
+	if x.Kind != record.KindToken || proto.Unmarshal(x.Value, t) != nil {
+		return true
+	}
+	accessor, g := strings.TrimPrefix(x.Name, "api/"), t.GetGrant()
+	same, taken := m.view.Policy().Token(accessor)
+	aliased, known := m.view.Policy().GrantedAs(m.prefixOf(loginSettings+g.GetApi()+"/"), g.GetAlias())
+	return (!taken || !same.IsRegional()) && (!known || aliased.Accessor == accessor)
+}
+
+// charge adds what a new record counts against the quota. stored is its size in the sender, for an item that does not show that.
+func (m *merging) charge(x *Item, stored uint32) {
+	if m.keyOf(x.ID).Shard != record.ShardData {
+		return
+	}
+	size := len(x.Value)
+	if secret := (&pb.Secret{}); x.Kind == record.KindSecret && proto.Unmarshal(x.Value, secret) == nil {
+		secret.Status = nil
+		size = proto.Size(secret) + 1 // of the status, only the tag counts
+	} else if x.Kind == record.KindSecretValue || x.Kind == record.KindKV && !m.Write {
+		size = max(int(stored), len(x.Secret))
+	}
+	m.Room.Adds[record.LimitBytes] += uint64(len(x.Name) + size)
+	if x.Kind != record.KindSecretValue {
+		m.Room.Adds[record.LimitEntries]++
+	}
 }
 
 func revisionOf(rec *record.Record) uint64 {
@@ -187,114 +249,47 @@ func revisionOf(rec *record.Record) uint64 {
 	return rec.ModifyRevision
 }
 
-func (m *merging) checkGone(id ID, ceiling *access.RuleSet) error {
-	if rankOf(id) < 0 {
-		return errUnmergeable
-	}
-	if err := checkCeiling(id, ceiling); err != nil {
-		return err
-	}
-	old, err := m.get(id)
-	if old != nil && m.owns(old) && (id.Kind != record.KindToken || m.offers(old)) {
-		m.conflict(id, " (deleted since an earlier run copied it)")
-	}
-	return err
-}
-
-var errUnmergeable = fault.New(fault.Invalid, "a record is not of a sort that can move to another region")
-
-// confine removes from an item what would reach beyond the tenant. It returns false if the item clashes with a record of
-// another name.
-func (m *merging) confine(x *Item) (fits bool, err error) {
-	under := func(prefix string) bool { return strings.HasPrefix(x.Name, prefix) }
-	switch fits = true; {
-	case rankOf(x.ID) < 0 || x.CreateRevision > maxRevision || x.Version > maxRevision:
-		return false, errUnmergeable
-	case x.Kind == record.KindSetting && (x.ID == etcdStateID || !under(etcdSettings) && !under(vaultRealm) && !under(consulRealm)):
-		return false, errUnmergeable
-	case x.Kind == record.KindSetting && under(etcdSettings+"user/"):
-		x.Value = editJSON(x.Value, func(user map[string]json.RawMessage) { deleteField(user, "region_wide") })
-	case x.Kind == record.KindVaultEngine && under("mount/") && strings.HasPrefix(sortOf(x.Name), "connection/"):
-		x.Value = editJSON(x.Value, func(connection map[string]json.RawMessage) {
-			deleteField(connection, "tenant_bound")
-			connection["tenant_bound"] = json.RawMessage("true")
-		})
-	case x.Kind == record.KindSecret:
-		x.Value, err = edit(x.Value, func(secret *pb.Secret) error {
-			if !isRegional(secret) || secret.GetStatus() == nil {
-				return errUnmergeable
-			}
-			secret.Tenant, secret.Namespace, secret.Name, secret.Status.Replicas = m.in.Tenant, m.in.Namespace, x.Name, nil
-			if paused := cmp.Or(secret.GetRotation(), secret.GetStatus().GetPausedRotation()); paused != nil {
-				secret.Rotation, secret.Status.PausedRotation, secret.Status.TenantBound = nil, paused, true
-			}
-			fits = m.after.PathOf(secret) == m.sent.PathOf(secret)
-			return cmp.Or(secretspec.Name("name", x.Name), secretspec.Check(proto.CloneOf(secret)))
-		})
-	case x.Kind == record.KindToken:
-		x.Value, err = edit(x.Value, func(t *pb.StoredToken) (err error) {
-			fits, err = m.confineToken(x.Name, t)
-			return err
-		})
-	}
-	return fits, err
-}
-
-// sortOf returns what follows the ID of the mount in the name of an engine's record.
-func sortOf(name string) string {
-	_, rest, _ := strings.Cut(strings.TrimPrefix(name, "mount/"), "/")
-	return rest
-}
-
-// deleteField deletes a field in each spelling that a decoder accepts.
-func deleteField(object map[string]json.RawMessage, name string) {
-	for field := range object {
-		if strings.EqualFold(field, name) {
-			delete(object, field)
-		}
-	}
-}
-
-func (m *merging) confineToken(name string, t *pb.StoredToken) (fits bool, _ error) {
-	accessor, ok := strings.CutPrefix(name, "api/")
-	g, realm := t.GetGrant(), loginSettings+t.GetGrant().GetApi()+"/"
-	if !ok || realm != vaultRealm && realm != consulRealm || g.GetInherits() || g.GetParentRegion() != "" || t.GetName() != "" ||
-		len(t.GetRegions()) > 0 || t.GetShared() != nil {
-		return false, errUnmergeable
-	}
-	_, login, _ := strings.Cut(t.GetLogin().GetName(), ":")
-	t.Login = &pb.Identity{Name: m.in.Tenant + "/" + g.GetApi() + ":" + login, Tenant: m.in.Tenant}
-	same, taken := m.view.Policy().Token(accessor)
-	aliased, known := m.view.Policy().GrantedAs(m.prefixOf(realm), g.GetAlias())
-	return (!taken || !same.IsRegional()) && (!known || aliased.Accessor == accessor), nil
-}
-
-// write stores the planned items. A change of the settings of an API also writes its state, on which caches and concurrent
+// write commits the planned changes. A change of the settings of an API also writes its state, on which caches and concurrent
 // changes depend.
-func (m *merging) write(ctx context.Context, actor string) error {
+func (m *merging) write(ctx context.Context, etcdEnabledAt uint64) error {
+	changes := slices.Clip(m.changes)
 	for _, api := range []string{etcdSettings, vaultRealm, consulRealm} {
-		if !slices.ContainsFunc(m.Items, func(p Parcel) bool { return p.Kind == record.KindSetting && bytes.HasPrefix(p.Name, []byte(api)) }) {
+		if !slices.ContainsFunc(m.changes, func(c edited) bool { return c.Kind == record.KindSetting && strings.HasPrefix(c.Name, api) }) {
 			continue
 		}
 		x := &Item{ID: ID{record.KindSetting, api + "state"}}
 		if x.ID == etcdStateID {
 			x.Value = binary.BigEndian.AppendUint64(nil, max(m.own.EtcdChanges, m.From.EtcdChanges)+1)
-			x.Value = binary.BigEndian.AppendUint64(x.Value, cmp.Or(m.own.EtcdEnabledAt, m.From.EtcdEnabledAt))
+			x.Value = binary.BigEndian.AppendUint64(x.Value, etcdEnabledAt)
 		}
 		old, err := m.get(x.ID)
 		if err != nil {
 			return err
 		}
-		m.puts = append(m.puts, put{x, revisionOf(old)})
+		changes = append(changes, edited{Item: x, revision: revisionOf(old)})
 	}
-	w := m.Writer(actor)
-	for _, p := range m.puts {
-		if err := w.Put(ctx, p.Item); err != nil {
+	for _, c := range m.changes {
+		m.Changed = append(m.Changed, ID{c.Kind, m.nameOf(c.ID)})
+	}
+	w := m.Writer(m.sender.Actor)
+	for _, c := range changes {
+		var err error
+		if c.deletes {
+			err = w.add(ctx, record.TxnOp{Type: record.TxnDelete, Key: m.keyOf(c.ID)}, record.Lineage{})
+		} else {
+			err = w.Put(ctx, c.Item)
+		}
+		if err != nil {
 			return err
 		}
 		w.txn.Compare = append(w.txn.Compare, record.Compare{
-			Key: m.keyOf(p.ID), Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: p.revision,
+			Key: m.keyOf(c.ID), Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: c.revision,
 		})
+	}
+	if m.mark != nil {
+		if err := w.add(ctx, *m.mark, record.Lineage{}); err != nil {
+			return err
+		}
 	}
 	return w.Flush(ctx)
 }

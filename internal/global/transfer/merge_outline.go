@@ -35,6 +35,8 @@ type Outline struct {
 	Encrypted bool
 	// Mounts is the stored table.
 	Mounts []byte
+	// Methods has the login methods of the Vault API.
+	Methods []Method
 	// EtcdChanges and EtcdEnabledAt are the state of etcd's authentication.
 	EtcdChanges, EtcdEnabledAt uint64
 	ConsulSettings             struct{ EnableKeyListPolicy, EnforceLocalTokens bool }
@@ -59,7 +61,7 @@ func (s *Space) outline(complete bool) (o Outline, err error) {
 	if etcd != nil && len(etcd) < 16 || consul != nil && json.Unmarshal(consul, &o.ConsulSettings) != nil {
 		return o, fault.New(fault.Corrupt, "the settings of etcd's authentication or of Consul's ACLs are damaged")
 	}
-	o.Mounts = values[tableID]
+	o.Mounts, o.Methods = values[tableID], s.methods()
 	if etcd != nil {
 		o.EtcdChanges, o.EtcdEnabledAt = binary.BigEndian.Uint64(etcd), binary.BigEndian.Uint64(etcd[8:])
 	}
@@ -131,23 +133,25 @@ func (s *Space) vaultPolicies() (stored, undefined []string) {
 	return stored, slices.Sorted(maps.Keys(named))
 }
 
-// obstacle says why the namespace of another region cannot be merged into this one, or returns "".
-func (o *Outline) obstacle(from *Outline) string {
+// obstacle says why the namespace of another region cannot be merged into this one, or returns "". here and there describe the two.
+func (o *Outline) obstacle(from *Outline, here, there string) string {
 	switch enabled, theirs := o.EtcdEnabledAt != 0, from.EtcdEnabledAt != 0; {
 	case theirs && !enabled && (o.Keys || o.Etcd):
-		return "etcd authentication is enabled only in the retiring region, and the new home has keys or users of its own"
+		return "etcd authentication is enabled only in " + there + ", and " + here + " has keys or users of its own"
 	case enabled && !theirs && from.Etcd:
-		return "etcd authentication is enabled only in the new home, where the users of the retiring region would gain access"
+		return "etcd authentication is enabled only in " + here + ", where the users of " + there + " would gain access"
 	case from.ConsulSettings.EnforceLocalTokens:
-		return "the Consul setting EnforceLocalTokens is on, but local tokens would be valid in the new home"
+		return "the Consul setting EnforceLocalTokens is on, but local tokens would be valid in " + here
 	case o.Consul && from.Consul && o.ConsulSettings != from.ConsulSettings:
 		return "the settings of Consul's ACLs differ"
 	case from.Anonymous:
-		return "Consul's anonymous token has links in the retiring region, which would open the new home to requests without a token"
+		return "Consul's anonymous token has links in " + there + ", which would open " + here + " to requests without a token"
 	case o.Anonymous && from.Keys:
-		return "Consul's anonymous token has links in the new home, which could open the keys to requests without a token"
+		return "Consul's anonymous token has links in " + here + ", which could open the keys to requests without a token"
 	case o.Unrestricted != from.Unrestricted && from.Vault:
 		return "the setting unrestricted_vault_grants differs"
+	case o.Vault && from.Vault && (o.method(tokenMethod) == nil) != (from.method(tokenMethod) == nil):
+		return "only one region has tuned the Vault login method auth/token/"
 	}
 	for _, pair := range [][2]*Outline{{o, from}, {from, o}} {
 		for _, name := range pair[0].Policies {

@@ -28,10 +28,11 @@ func TestOutline_Obstacle(t *testing.T) {
 		"anonymous arrives":        {Outline{}, Outline{Anonymous: true}, "anonymous"},
 		"keys reach the anonymous": {Outline{Anonymous: true}, Outline{Keys: true}, "anonymous"},
 		"unrestricted grants":      {Outline{Unrestricted: true}, Outline{Vault: true}, "unrestricted_vault_grants"},
+		"tuned tokens":             {Outline{Vault: true}, Outline{Vault: true, Methods: []Method{{Path: "token"}}}, "auth/token/"},
 		"a policy arrives":         {Outline{Undefined: []string{"a", "b"}}, Outline{Policies: []string{"b"}}, `"b"`},
 		"a token arrives":          {Outline{Policies: []string{"b"}}, Outline{Undefined: []string{"a", "b"}}, `"b"`},
 	} {
-		if got := c.to.obstacle(&c.from); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+		if got := c.to.obstacle(&c.from, "the new home", "the retiring region"); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

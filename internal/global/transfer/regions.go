@@ -52,6 +52,20 @@ func AsCopies(self, home string) func(*Item) bool {
 	}
 }
 
+// WithoutCopiesFrom returns a Copy.Adapt that leaves out the copies which the space has from some regions.
+func (s *Space) WithoutCopiesFrom(regions []string) func(*Item) bool {
+	return func(x *Item) bool {
+		id := x.ID
+		if id.Kind == record.KindSecretValue {
+			id = secretOf(id.Name)
+		} else if id.Kind != record.KindSecret && id.Kind != record.KindCertificate {
+			return true
+		}
+		rec, _ := s.get(id) // the copy reads that record too, and reports the error
+		return rec == nil || !slices.Contains(regions, s.followed(rec))
+	}
+}
+
 // change edits the value of an item, unless it is damaged.
 func change[M any, P interface {
 	*M

@@ -60,7 +60,8 @@ func (s *Space) Survey() (Survey, error) {
 	out := Survey{SentTo: map[string]string{}, DependsOn: map[string]string{}}
 	err := state.EachRouted(s.rows, s.tenant, s.namespace, func(rec *record.Record) bool {
 		what := state.RoutedName(rec)
-		if s.inspect(&out, rec) || what == "" {
+		s.inspect(&out, rec)
+		if s.followed(rec) != "" || what == "" {
 			return true
 		}
 		at := slices.IndexFunc(out.Counts, func(n Count) bool { return n.What == what })
@@ -73,8 +74,26 @@ func (s *Space) Survey() (Survey, error) {
 	return out, err
 }
 
-// inspect adds what matters about a record to a survey, and reports whether it is a copy that follows its home.
-func (s *Space) inspect(out *Survey, rec *record.Record) (follows bool) {
+// followed returns the ID of the region that can send a record again, or "" if the record is no such copy.
+func (s *Space) followed(rec *record.Record) (home string) {
+	if m := (&pb.Secret{}); rec.Key.Kind == record.KindSecret && proto.Unmarshal(rec.Value, m) == nil {
+		if m.GetStatus().GetReplicationProblem() == "" {
+			home = m.GetStatus().GetHomeId()
+		}
+	} else if m := (&pb.TLSCertificate{}); rec.Key.Kind == record.KindCertificate && proto.Unmarshal(rec.Value, m) == nil {
+		home = m.GetOrigin()
+	}
+	if home == "" {
+		return ""
+	}
+	if _, known := s.view.RegionNamed(home); !known {
+		return ""
+	}
+	return home
+}
+
+// inspect adds what matters about a record to a survey.
+func (s *Space) inspect(out *Survey, rec *record.Record) {
 	id := idOf(rec.Key)
 	switch {
 	case id.Kind == record.KindSecret:
@@ -83,15 +102,12 @@ func (s *Space) inspect(out *Survey, rec *record.Record) (follows bool) {
 		for _, r := range m.GetStatus().GetReplicas() {
 			out.SentTo[r.GetRegionId()] = describe(id)
 		}
-		_, known := s.view.RegionNamed(m.GetStatus().GetHomeId())
-		follows = known && m.GetStatus().GetReplicationProblem() == ""
 	case id.Kind == record.KindCertificate:
 		m := &pb.TLSCertificate{}
 		_ = proto.Unmarshal(rec.Value, m)
 		for _, region := range m.GetRegions() {
 			out.SentTo[region] = describe(id)
 		}
-		_, follows = s.view.RegionNamed(m.GetOrigin())
 		out.Encrypted = true
 	case id.Kind == record.KindToken:
 		m := &pb.StoredToken{}
@@ -108,7 +124,6 @@ func (s *Space) inspect(out *Survey, rec *record.Record) (follows bool) {
 		var settings struct{ EnforceLocalTokens bool }
 		out.LocalTokens = json.Unmarshal(rec.Value, &settings) != nil || settings.EnforceLocalTokens
 	}
-	return follows
 }
 
 // CheckLeases fails while the namespace has leases, and names their holders.

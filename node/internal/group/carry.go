@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,21 +29,27 @@ type job struct {
 	id          uint64
 	state, step string
 	holdsKeys   bool
+	// others and turn are those of the setting.
+	others string
+	turn   int
 }
 
 // jobOf returns false if a setting requires nothing of this region.
 func (r *replica) jobOf(ns registry.NamespaceKey, s setting) (job, bool) {
 	self, passes := r.host.self, s.Step == stepCopy || s.Step == stepFinish
-	j := job{r, ns, s.ID, s.State, s.Step, registry.HoldsKeys(r.members(), self)}
+	j := job{r, ns, s.ID, s.State, s.Step, registry.HoldsKeys(r.members(), self), s.Others, s.Turn}
 	switch {
 	case s.State == stateEnabling && !s.Stored:
-		return j, passes && s.Source == self
+		return j, passes && s.Source == self || j.merges() && s.due() == self
 	case s.State == stateDisabling && s.Stored && s.Home == self:
 		return j, passes
 	}
 	j.state, j.step = stateSurviving, ""
 	return j, s.Stored
 }
+
+// merges reports whether the job is that of a further region with data.
+func (j job) merges() bool { return j.step == stepCompare || j.step == stepMerge }
 
 // tendData runs the jobs of this region until ctx ends. It runs on the leader of the region.
 func (h *Host) tendData(ctx context.Context) {
@@ -93,9 +100,13 @@ func (j job) run(ctx context.Context) {
 
 // pass copies the namespace once, and tells the group how that went.
 func (j job) pass(ctx context.Context) error {
-	err := j.copyAll(ctx)
+	work := j.copyAll
+	if j.merges() {
+		work = j.mergeAll
+	}
+	err := work(ctx)
 	switch kind := fault.KindOf(err); {
-	case err == nil && j.step == stepCopy:
+	case err == nil && (j.step == stepCopy || j.step == stepCompare):
 		return j.report(ctx, stepCopied, "")
 	case err == nil:
 		return j.report(ctx, stepFinished, "")
@@ -143,17 +154,25 @@ func (j job) copyAll(ctx context.Context) error {
 	if c.To.Hold != epoch || j.step == stepFinish && c.From.Hold != j.id {
 		return errChanged
 	}
-	reported := time.Now()
-	c.Progress = func(done uint64) {
-		if time.Since(reported) > reportAfter {
-			_ = j.report(ctx, j.step, fmt.Sprintf(": %d records so far", done)) // the next one replaces it
-			reported = time.Now()
-		}
+	c.Progress = j.progress(ctx)
+	if j.others != "" { // their originals arrive later
+		c.Adapt = c.From.WithoutCopiesFrom(strings.Fields(j.others))
 	}
 	if err := c.Run(ctx); err != nil || j.state != stateDisabling || j.step != stepFinish {
 		return err
 	}
 	return h.markMirror(ctx, j.ns, epoch, false)
+}
+
+// progress returns a function that now and then tells the group how many records are done.
+func (j job) progress(ctx context.Context) func(done uint64) {
+	reported := time.Now()
+	return func(done uint64) {
+		if time.Since(reported) > reportAfter {
+			_ = j.report(ctx, j.step, fmt.Sprintf(": %d records so far", done)) // the next one replaces it
+			reported = time.Now()
+		}
+	}
 }
 
 // prepare waits until both stores have all that was acknowledged. Before the data returns, it gives this region's hold the
@@ -190,6 +209,9 @@ func (j job) report(ctx context.Context, step, text string) error {
 			return err
 		}
 		s.Step, s.Copying = step, text
+		if j.merges() && step != j.step {
+			s.Turn++
+		}
 		if err := j.update(ctx, j.ns, s, false); !errors.Is(err, errChanged) {
 			return err
 		}

@@ -38,8 +38,9 @@ type command struct {
 	// home is the current home of the namespace. target is the ID of the preferred region or the new home.
 	home   peering.Home
 	target string
-	// source is the ID of the region whose data moves to the group.
+	// source is the ID of the region whose data is copied to the group, and others has those whose data is then added.
 	source string
+	others []string
 	// federated can be false in a dry run, so that the checks precede a step that cannot be undone.
 	federated bool
 }
@@ -280,7 +281,7 @@ func (c *command) begin(ctx context.Context, r *replica, want string) error {
 		err = r.update(ctx, c.ns, s, true)
 	case s.State != want || s.Home != c.target:
 		if s.State == stateOff && want == stateEnabling {
-			s.Source = c.source
+			s.Source, s.Others = c.source, strings.Join(c.others, " ")
 			if c.source == "" { // it was turned off after the checks
 				return errChanged
 			}

@@ -123,12 +123,23 @@ func (c *change) bringIn(ctx context.Context) error {
 		return c.beginPass(ctx, stepCopy, c.ID-2)
 	case stepCopy, stepFinish:
 		return c.copying(c.Source)
+	case stepCompare, stepMerge:
+		return c.copying(c.due())
 	case stepFailed:
 		return fault.New(fault.Conflict, "%s", c.Copying)
 	}
+	if c.Step == stepCopied && c.due() != "" {
+		return c.beginPass(ctx, stepCompare, c.ID-2)
+	}
 	revision, err := c.holdEverywhere(ctx)
 	if err == nil && c.Step == stepCopied {
-		return c.beginPass(ctx, stepFinish, c.ID-1)
+		if err = c.beginPass(ctx, stepFinish, c.ID-1); err == nil {
+			c.Turn = 0
+		}
+		return err
+	}
+	if err == nil && c.due() != "" {
+		return c.beginPass(ctx, stepMerge, c.ID)
 	}
 	if err == nil {
 		err = c.move(ctx, idOf(c.doc.GetId()))
@@ -140,7 +151,7 @@ func (c *change) bringIn(ctx context.Context) error {
 		err = overtake(ctx, c.store, c.hold(0), revision, c.Principal)
 	}
 	if err == nil {
-		c.Stored, c.Step = true, ""
+		c.Stored, c.Step, c.Others, c.Turn = true, "", "", 0
 	}
 	return err
 }
@@ -205,7 +216,8 @@ func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error
 		}
 	}
 	for _, id := range members {
-		q := question{Tenant: c.name.Tenant, Namespace: c.name.Namespace, Epoch: c.ID, Stored: c.Stored, Source: idText(id) == c.Source}
+		q := question{Tenant: c.name.Tenant, Namespace: c.name.Namespace, Epoch: c.ID, Stored: c.Stored}
+		q.Source = idText(id) == c.Source || slices.Contains(strings.Fields(c.Others), idText(id))
 		if home := c.federation.Homes().Home(c.space.Tenant, c.space.Namespace, ""); home.Here {
 			q.Home = home.Epoch
 		}

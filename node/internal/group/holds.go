@@ -32,7 +32,7 @@ type question struct {
 	Epoch     uint64 `json:"epoch,omitempty"`
 	// Federated is set if the asking region federates the namespace already.
 	Federated bool `json:"federated,omitempty"`
-	// Stored is set if the group has the data of the namespace, and Source if that comes from the region that is asked.
+	// Stored is set if the group has the data of the namespace, and Source if some of that comes from the region that is asked.
 	Stored bool `json:"stored,omitempty"`
 	Source bool `json:"source,omitempty"`
 	// Home is the epoch of the placement, if that has the group as the home.

@@ -27,10 +27,14 @@ const (
 	// stepCopy is the first pass, during which the former store is still in use.
 	stepCopy   = "copy"
 	stepCopied = "copied"
+	// stepCompare follows stepCopied once for each further region with data, which looks for conflicts with the group's copy.
+	stepCompare = "compare"
 	// stepFinish is the second pass, during which both stores hold the namespace.
 	stepFinish   = "finish"
 	stepFinished = "finished"
-	stepFailed   = "failed"
+	// stepMerge follows stepFinished once for each further region with data, which adds that to the group's copy.
+	stepMerge  = "merge"
+	stepFailed = "failed"
 	// stepClear deletes what the group has of a namespace that it does not store.
 	stepClear = "clear"
 )
@@ -52,6 +56,10 @@ type setting struct {
 	// Stored is set while the group has the data of the namespace. Otherwise, the region with the ID in Source has it.
 	Stored bool   `json:"stored,omitempty"`
 	Source string `json:"source,omitempty"`
+	// Others has the IDs of further regions whose data moves to the group, with spaces between them. Turn counts those that have
+	// taken the current step.
+	Others string `json:"others,omitempty"`
+	Turn   int    `json:"turn,omitempty"`
 	Step   string `json:"step,omitempty"`
 	// Copying is the progress of a pass, or its last error.
 	Copying string `json:"copying,omitempty"`
@@ -185,7 +193,17 @@ func (r *replica) update(ctx context.Context, ns registry.NamespaceKey, s settin
 // next returns the record that begins a change.
 func (s setting) next(state, home, principal string) setting {
 	id := max(s.ID+3, uint64(time.Now().UnixMicro()))
-	return setting{State: state, ID: id, Home: home, Principal: principal, Stored: s.Stored, Source: s.Source, revision: s.revision}
+	return setting{
+		State: state, ID: id, Home: home, Principal: principal, Stored: s.Stored, Source: s.Source, Others: s.Others, revision: s.revision,
+	}
+}
+
+// due returns the ID of the further region whose turn it is, or "" if none is left.
+func (s setting) due() string {
+	if others := strings.Fields(s.Others); s.Turn < len(others) {
+		return others[s.Turn]
+	}
+	return ""
 }
 
 func writer(actor string) record.Writer {

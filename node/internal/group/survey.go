@@ -1,10 +1,10 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -60,7 +60,11 @@ func (h *Host) holdData(ctx context.Context, group [16]byte, in registry.Namespa
 	check := func() error {
 		data, _, err := h.survey(in)
 		if err == nil && len(data.Counts) > 0 && !(q.Stored && inGroup) && !(q.Source && !q.Stored) {
-			return fault.New(fault.Conflict, "the namespace has data of its own: %s; delete it first", data)
+			remedy := "delete it first"
+			if !q.Stored {
+				remedy = "it was written after the checks, so repeat the command"
+			}
+			return fault.New(fault.Conflict, "the namespace has data of its own: %s; %s", data, remedy)
 		}
 		if err == nil && !q.Stored {
 			err = checkMovable(data, h.groupDocument(group).GetGroup(), h.name)
@@ -90,51 +94,68 @@ func checkMovable(data transfer.Survey, group *pb.Group, name func(id string) st
 	return nil
 }
 
-// chooseSource finds the region whose data moves to the group, and adds that data to the response.
+// chooseSource finds the regions whose data moves to the group, and adds that data to the response. The one with the most records is
+// copied first, because requests wait while those of the others are added.
 func (c *command) chooseSource(answers map[string]report, group *pb.Group) error {
 	var having []string
-	keyed := 0
+	keyed, sizes := 0, map[string]uint64{}
 	for id, answer := range answers {
-		if len(answer.Data.Counts) > 0 {
+		for _, n := range answer.Data.Counts {
+			sizes[id] += n.Count
+		}
+		if sizes[id] > 0 {
 			having = append(having, id)
 		}
 		if answer.HasKey && registry.HoldsKeys(group, id) {
 			keyed++
 		}
 	}
-	slices.SortFunc(having, func(a, b string) int { return strings.Compare(c.name(a), c.name(b)) })
+	slices.SortFunc(having, func(a, b string) int {
+		return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(c.name(a), c.name(b)))
+	})
 	c.source = c.target
 	if len(having) > 0 {
-		c.source = having[0]
+		c.source, c.others = having[0], having[1:]
 	} else if home := idText(c.home.Region); registry.HoldsKeys(group, home) {
 		c.source = home
 	}
-	data := answers[c.source].Data
-	switch {
-	case len(having) > 1:
-		return fault.New(fault.Conflict, "the data of only one region can move to the group, but there are %s in region %s, and %s in region %s",
-			data, c.name(having[0]), answers[having[1]].Data, c.name(having[1])).WithHint("delete the data in all regions but one")
-	case !slices.Contains(group.GetMembers(), c.source) || data.Encrypted && c.source == group.GetWitness():
-		return fault.New(fault.Conflict, "there are %s in region %s, which is not one of the regions that would store them",
-			data, c.name(c.source)).
-			WithHint("add it to --regions, or delete that data")
-	case keyed < 2 && data.Encrypted:
-		return errNoRoot
-	case keyed < 2:
-		c.resp.Progress.Warnings = append(c.resp.Progress.Warnings, errNoRoot.Text())
+	for _, id := range append([]string{c.source}, c.others...) {
+		data := answers[id].Data
+		switch {
+		case !slices.Contains(group.GetMembers(), id) || data.Encrypted && id == group.GetWitness():
+			return fault.New(fault.Conflict, "there are %s in region %s, which is not one of the regions that would store them", data, c.name(id)).
+				WithHint("add it to --regions, or delete that data")
+		case keyed < 2 && data.Encrypted:
+			return errNoRoot
+		}
+		if err := checkMovable(data, group, c.name); err != nil {
+			return err
+		}
+		c.showData(data)
+	}
+	p := c.resp.GetProgress()
+	if keyed < 2 {
+		p.Warnings = append(p.Warnings, errNoRoot.Text())
+	}
+	if len(c.others) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the data of %s is merged, so the policies and tokens of each will apply to all of it; "+
+			"the change compares the names first, and stops if they conflict", c.names(having)))
 	}
 	if answers[c.source].Mirrored && c.groupDocument(c.home.Region) != nil {
-		c.resp.Progress.Warnings = append(c.resp.Progress.Warnings, "the group was restored from a backup that lacks this namespace, "+
+		p.Warnings = append(p.Warnings, "the group was restored from a backup that lacks this namespace, "+
 			"so its keys, secrets and logins are lost; only a later backup has them")
 	}
-	c.showData(data)
-	return checkMovable(data, group, c.name)
+	return nil
 }
 
 func (c *command) showData(data transfer.Survey) {
+	p := c.resp.GetProgress()
 	for _, n := range data.Counts {
-		c.resp.Progress.Data = append(c.resp.Progress.Data,
-			&pb.RecordCount{Tenant: c.ns.Tenant, Namespace: c.ns.Namespace, Kind: n.What, Count: n.Count})
+		at := slices.IndexFunc(p.GetData(), func(shown *pb.RecordCount) bool { return shown.GetKind() == n.What })
+		if at < 0 {
+			at, p.Data = len(p.GetData()), append(p.Data, &pb.RecordCount{Tenant: c.ns.Tenant, Namespace: c.ns.Namespace, Kind: n.What})
+		}
+		p.Data[at].Count += n.Count
 	}
 }
 

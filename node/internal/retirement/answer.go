@@ -5,12 +5,17 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 
+	"supercluster/api/keyaudit"
+	"supercluster/audit"
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/transfer"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/registry/rbac"
 )
 
 // maxAttempts bounds how often the new home plans a call again because one of its records has just changed.
@@ -34,15 +39,11 @@ func (m *Mover) Answer(ctx context.Context, c adoption.DataCall) ([]byte, error)
 		return nil, err
 	}
 	answer, err := m.accept(ctx, c, call)
-	for attempts := 1; fault.Is(err, fault.Conflict) && call.Write && attempts < maxAttempts; attempts++ {
+	for attempts := 1; fault.Is(err, fault.Conflict) && (call.Write || call.Withdraw) && attempts < maxAttempts; attempts++ {
 		answer, err = m.accept(ctx, c, call)
 	}
 	if err != nil {
 		return nil, err
-	}
-	if call.Write && len(call.Items) > 0 && len(answer.Conflicts) == 0 {
-		m.cfg.Log.Info("stored records of a region that retires", "region", m.cfg.Federation.Homes().Name(c.From), "principal", c.Principal,
-			"namespace", c.Namespace, "kind", call.Items[0].Kind.Name(), "records", len(call.Items))
 	}
 	return json.Marshal(answer)
 }
@@ -66,11 +67,18 @@ func (m *Mover) accept(ctx context.Context, c adoption.DataCall, call transfer.M
 	if space.Hold != 0 {
 		return answer, fault.New(fault.Conflict, "its own data of the namespace is moving to another store, or has done so")
 	}
-	if err := m.checkKeys(ctx, call); err != nil {
+	if err := cmp.Or(m.checkKeys(ctx, call), m.admit(ctx, call)); err != nil {
 		return answer, err
 	}
 	from := homes.Name(c.From)
-	answer, err = space.Accept(ctx, call, v.Policy().Ceiling(c.Tenant, hex.EncodeToString(c.From[:])), c.Principal+"@"+from)
+	ceiling := v.Policy().Ceiling(c.Tenant, hex.EncodeToString(c.From[:]))
+	sender := transfer.Sender{ID: c.From, Actor: c.Principal + "@" + from, Ceiling: ceiling}
+	if call.Withdraw {
+		answer, err = space.Withdraw(ctx, call.Run, sender)
+	} else {
+		answer, err = space.Accept(ctx, call, sender)
+	}
+	m.record(ctx, c, call, answer.Changed, err)
 	if f, ok := fault.As(err); ok && f.Kind == fault.Denied {
 		return answer, f.WithHint("in region %s, run `supercluster tenant link TENANT --region %s --as %s --accept-access "+
 			"--ceiling-verbs '*' --ceiling-kinds '*'`", v.Region(), from, tenant)
@@ -88,4 +96,44 @@ func (m *Mover) checkKeys(ctx context.Context, call transfer.Merge) error {
 		return fault.New(fault.Sealed, "it is sealed: %s", why.Message).WithHint("%s", why.Hint)
 	}
 	return nil
+}
+
+// admit fails if the audit log has no room for a call.
+func (m *Mover) admit(ctx context.Context, call transfer.Merge) error {
+	switch {
+	case m.cfg.Audit != nil && call.Withdraw:
+		return m.cfg.Audit.Admit(ctx, audit.Essential)
+	case m.cfg.Audit != nil && call.Write:
+		return m.cfg.Audit.Admit(ctx, audit.Ordinary)
+	}
+	return nil
+}
+
+// record adds the changes of a call to the audit log, or its denial. The changes have one kind.
+func (m *Mover) record(ctx context.Context, c adoption.DataCall, call transfer.Merge, changed []transfer.ID, err error) {
+	denied := fault.Is(err, fault.Denied)
+	if m.cfg.Audit == nil || len(changed) == 0 && !denied || denied && m.cfg.Audit.Admit(ctx, audit.Ordinary) != nil {
+		return
+	}
+	v, from := m.cfg.Data.View(), m.cfg.Federation.Homes().Name(c.From)
+	name, _ := v.TenantName(c.Tenant)
+	tenant, _ := v.Tenant(name)
+	e := &audit.Entry{
+		Actor: c.Principal + "@" + from, Origin: from, Protocol: "federation", Method: "Retirement/StoreData", Verb: string(access.VerbPut),
+		Tenant: name, TenantUID: tenant.GetUid(), Namespace: c.Namespace, Outcome: audit.OutcomeOK, Denied: denied,
+	}
+	if call.Withdraw {
+		e.Method, e.Verb = "Retirement/WithdrawData", string(access.VerbDelete)
+	}
+	if f, ok := fault.As(err); ok && denied {
+		e.Reason = f.Message
+	}
+	if err != nil {
+		e.Outcome = fault.KindOf(err).String()
+	}
+	for _, id := range changed {
+		e.Kind, e.Names = id.Kind.Name(), append(e.Names, rbac.RedactAll(keyaudit.Name(&access.Request{Kind: id.Kind, Name: id.Name})))
+	}
+	e.Names = slices.Compact(e.Names) // the versions of a secret have its name
+	m.cfg.Audit.Record(e)
 }

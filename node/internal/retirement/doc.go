@@ -8,7 +8,8 @@
 //
 //	I1 a record is sent only while its namespace is frozen, and the region leaves only while all of them still are
 //	I2 a freeze ends soon after the last call of its command, unless the region has begun to leave
-//	I3 the name of a record is stored before it is sent, so that a later run notices its deletion
+//	I3 a run is stored before it sends a record, and stays until its copies are withdrawn or the region has begun to leave
+//	I4 only the copies of a run whose freeze has ended are withdrawn, and no later run sends before that is done
 //
 // A Mover is safe for concurrent use.
 package retirement

@@ -3,11 +3,8 @@ package retirement
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,11 +16,8 @@ import (
 	"supercluster/registry"
 )
 
-const (
-	// maxNames limits the names in a count, and maxConflicts those in an error.
-	maxNames     = 100
-	maxConflicts = 5
-)
+// maxNames limits the names in a count.
+const maxNames = 100
 
 // job checks or moves the data of all namespaces.
 type job struct {
@@ -35,6 +29,9 @@ type job struct {
 	ended  chan struct{}
 	result *pb.MoveProgress
 	err    error
+
+	// adds is what the namespaces that have been checked add to the usage of each tenant.
+	adds map[string]record.Usage
 
 	doingMu sync.Mutex
 	doing   string
@@ -100,12 +97,20 @@ func (j *job) run(ctx context.Context) error {
 			err = step(ctx, all[i])
 		}
 	}
+	j.adds = map[string]record.Usage{}
 	if j.Write {
 		each(j.freeze)
 	}
+	if err == nil {
+		err = j.awaitWithdrawal(ctx)
+	}
 	each(func(ctx context.Context, n namespace) error { return j.merge(ctx, n, false) })
 	if j.Write {
+		checked := err == nil
 		each(func(ctx context.Context, n namespace) error { return j.merge(ctx, n, true) })
+		if checked && err != nil {
+			j.interrupted.Store(new(time.Now()))
+		}
 	}
 	return err
 }
@@ -138,25 +143,70 @@ func (j *job) merge(ctx context.Context, n namespace, write bool) error {
 		return fault.New(fault.Busy, "namespace %s is not frozen", n)
 	}
 	offer, err := space.Offer()
-	if err = cmp.Or(err, space.CheckLeases()); err != nil {
+	if err = cmp.Or(err, space.CheckLeases()); err == nil && space.Hold == 0 { // a frozen token cannot be evaluated
+		err = j.checkOrphans(n, offer)
+	}
+	r := run{Region: j.Region, Principal: j.Principal, Space: n.ids}
+	if err == nil && write && offer.Len() > 0 {
+		r, err = j.beginRun(ctx, r)
+	}
+	if err != nil {
 		return err
 	}
-	s := &sending{job: j, namespace: n}
-	opened, err := s.send(ctx, transfer.Merge{From: offer.Outline, Write: write})
-	if offer.Len() == 0 { // the new home only learns the revision, if it takes part
-		if fault.Is(err, fault.NotFound) || fault.Is(err, fault.Denied) || fault.Is(err, fault.Conflict) {
-			return nil
-		}
-		s.conflicts, s.total = nil, 0
+	verb := "checking"
+	if write {
+		verb = "copying"
+	} else if j.Write {
+		verb = "rechecking"
+	}
+	result, err := offer.Send(ctx, write, func(call transfer.Merge, done int) (transfer.Merged, error) {
+		j.report("%s the data of %s: %d of %d records", verb, n, done, offer.Len())
+		return j.ask(ctx, r, call)
+	})
+	if offer.Len() == 0 && (err == nil || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Denied) || fault.Is(err, fault.Conflict)) {
+		return nil // the new home only learns the revision, if it takes part
 	}
 	if err == nil && !write {
-		j.describe(n, offer, opened.Widens)
-		err = s.checkSent(ctx, offer)
+		j.describe(n, offer, result.Widens)
+		err = j.checkRoom(n, result.Room)
 	}
-	if err == nil {
-		err = s.sendItems(ctx, offer, write)
+	return j.explain(n, &result, err)
+}
+
+// checkOrphans fails if a token would gain permissions by losing its parent.
+func (j *job) checkOrphans(n namespace, offer *transfer.Offer) error {
+	for _, accessor := range offer.Orphans {
+		if j.cfg.ExceedsParent(accessor) {
+			return fault.New(fault.Conflict, "the Vault token with the accessor %s in %s is limited by its parent, which stays here", accessor, n).
+				WithHint("revoke it, or reduce its policies to what its parent may do")
+		}
 	}
-	return cmp.Or(err, s.refusal())
+	return nil
+}
+
+// checkRoom fails unless the quota of a tenant has room for a namespace and for those before it.
+func (j *job) checkRoom(n namespace, room transfer.Room) error {
+	for l, adds := range j.adds[n.Tenant] {
+		room.Adds[l] += adds
+	}
+	j.adds[n.Tenant] = room.Adds
+	return room.Check()
+}
+
+// explain returns why the data of a namespace cannot move, or nil.
+func (j *job) explain(n namespace, result *transfer.Result, err error) error {
+	target := j.cfg.Federation.Homes().Name(j.Region)
+	switch f, ok := fault.As(err); {
+	case result.Obstacle != "":
+		return fault.New(fault.Conflict, "the data of %s cannot be merged with that of region %s: %s", n, target, result.Obstacle).
+			WithHint("change that in one of the regions, and repeat the command")
+	case ok && (f.Kind != fault.Exhausted || result.Conflicts() == ""):
+		return fault.Wrap(f.Kind, err, "the data of %s cannot move to region %s: %s", n, target, f.Message).WithHint("%s", f.Hint)
+	case result.Conflicts() != "":
+		return fault.New(fault.Conflict, "names of %s are in use in region %s: %s", n, target, result.Conflicts()).
+			WithHint("delete or rename them in one of the regions, or give mounts the same settings, and repeat the command")
+	}
+	return err
 }
 
 func (j *job) describe(n namespace, offer *transfer.Offer, widens bool) {
@@ -173,124 +223,19 @@ func (j *job) describe(n namespace, offer *transfer.Offer, widens bool) {
 	if widens {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("in %s, the policies and tokens of each region will apply to the data of both", n))
 	}
-	if offer.Orphans > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("in %s, %d of the tokens become orphans, because their parents stay here", n, offer.Orphans))
+	if count := len(offer.Orphans); count > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("in %s, %d of the tokens become orphans, because their parents stay here", n, count))
 	}
 }
 
-// sending is one pass over a namespace.
-type sending struct {
-	*job
-	namespace namespace
-	conflicts []string
-	total     int
-}
-
-func (s *sending) target() string { return s.cfg.Federation.Homes().Name(s.Region) }
-
-func (s *sending) send(ctx context.Context, call transfer.Merge) (answer transfer.Merged, _ error) {
+// ask makes one call of a run in the new home.
+func (m *Mover) ask(ctx context.Context, r run, call transfer.Merge) (answer transfer.Merged, _ error) {
+	call.Run = r.ID
 	payload, _ := json.Marshal(call) // only strings, numbers and bytes
-	payload, err := s.Ask(ctx, s.namespace.ids, payload)
-	if f, ok := fault.As(err); ok {
-		const text = "the data of %s cannot move to region %s: %s"
-		return answer, fault.Wrap(f.Kind, err, text, s.namespace, s.target(), f.Message).WithHint("%s", f.Hint)
-	} else if err != nil {
-		return answer, err
+	order := adoption.RegionOrder{Region: r.Region, Principal: r.Principal}
+	payload, err := m.cfg.Federation.Adopter().AskAboutData(ctx, order, r.Space, payload)
+	if err == nil && json.Unmarshal(payload, &answer) != nil {
+		err = fault.New(fault.Invalid, "its response is malformed")
 	}
-	if json.Unmarshal(payload, &answer) != nil {
-		return answer, fault.New(fault.Invalid, "the response of region %s is malformed", s.target())
-	}
-	if answer.Obstacle != "" {
-		return answer, fault.New(fault.Conflict, "the data of %s cannot be merged with that of region %s: %s",
-			s.namespace, s.target(), answer.Obstacle).WithHint("change that in one of the regions, and repeat the command")
-	}
-	for _, name := range answer.Conflicts {
-		if slices.Contains(s.conflicts, name) {
-			continue
-		}
-		s.total++
-		if len(s.conflicts) < maxConflicts {
-			s.conflicts = append(s.conflicts, name)
-		}
-	}
-	if call.Write {
-		return answer, s.refusal()
-	}
-	return answer, nil
-}
-
-func (s *sending) refusal() error {
-	if s.total == 0 {
-		return nil
-	}
-	names := strings.Join(s.conflicts, ", ")
-	if more := s.total - len(s.conflicts); more > 0 {
-		names += fmt.Sprintf(", and %d more", more)
-	}
-	return fault.New(fault.Conflict, "names of %s are in use in region %s: %s", s.namespace, s.target(), names).
-		WithHint("delete or rename them in one of the regions, and repeat the command")
-}
-
-func (s *sending) sendItems(ctx context.Context, offer *transfer.Offer, write bool) error {
-	verb, done := "checking", 0
-	if write {
-		verb = "copying"
-	} else if s.Write {
-		verb = "rechecking"
-	}
-	for call, err := range offer.Batches(ctx, write) {
-		s.report("%s the data of %s: %d of %d records", verb, s.namespace, done, offer.Len())
-		if err == nil && write {
-			err = s.noteSent(ctx, call.Names())
-		}
-		if err == nil {
-			_, err = s.send(ctx, call)
-		}
-		if err != nil {
-			return err
-		}
-		done += len(call.Items)
-	}
-	return nil
-}
-
-// sentKey is that of a setting with names that were sent to the new home. Its name ends with their hash.
-func (s *sending) sentKey(hash []byte) record.Key {
-	name := fmt.Sprintf("retirement-sent/%x/%08x/%08x/%x", s.Region, s.namespace.ids.Tenant, s.namespace.ids.Namespace, hash)
-	return record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: name}
-}
-
-func (s *sending) noteSent(ctx context.Context, names []transfer.Parcel) error {
-	if len(names) == 0 {
-		return nil
-	}
-	value, _ := json.Marshal(names) // only numbers and bytes
-	hash := sha256.Sum256(value)
-	put := record.TxnOp{Type: record.TxnPut, Key: s.sentKey(hash[:]), Value: value}
-	txn := &record.Txn{Shard: record.ShardSystem, Writer: writer(s.Principal), Then: []record.TxnOp{put}}
-	_, err := s.cfg.Region.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn})
-	return err
-}
-
-// checkSent reports as conflicts the copies of an earlier run whose records have been deleted here.
-func (s *sending) checkSent(ctx context.Context, offer *transfer.Offer) error {
-	key := s.sentKey(nil)
-	rng := record.Range{Shard: key.Shard, Kind: key.Kind, Scope: key.Scope, From: key.Name, To: record.PrefixEnd(key.Name), Limit: 1}
-	for {
-		page, _, err := s.cfg.Region.Range(ctx, rng, 0, record.LevelLocal)
-		if err != nil || len(page.Records) == 0 {
-			return err
-		}
-		var names []transfer.Parcel
-		if json.Unmarshal(page.Records[0].Value, &names) != nil {
-			return fault.New(fault.Corrupt, "the list of the records that an earlier run has sent is damaged")
-		}
-		if names, err = offer.Gone(names); err == nil && len(names) > 0 {
-			_, err = s.send(ctx, transfer.Merge{Gone: names})
-		}
-		if err != nil {
-			return err
-		}
-		rng.From = page.Records[0].Key.Name + "\x00"
-	}
+	return answer, err
 }

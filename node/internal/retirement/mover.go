@@ -6,11 +6,13 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/audit"
 	"supercluster/federation"
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
@@ -37,6 +39,10 @@ type Config struct {
 	Ring *keyring.Ring
 	Data transfer.Store
 	Log  *slog.Logger
+	// Audit is nil if the audit log is off.
+	Audit *audit.Log
+	// ExceedsParent reports whether a Vault token has a permission that its parent lacks.
+	ExceedsParent func(accessor string) bool
 }
 
 // Mover implements adoption.Data.
@@ -45,6 +51,8 @@ type Mover struct {
 	// freezing is held by the job that writes, and while a freeze ends.
 	freezing sync.Mutex
 	running  sync.WaitGroup
+	// interrupted is the last time at which a call that writes may have been left without an answer.
+	interrupted atomic.Pointer[time.Time]
 
 	mu sync.Mutex
 	// begin starts a job in the leader's term. It is nil outside one.
@@ -61,7 +69,11 @@ type jobKey struct {
 }
 
 // New returns a Mover. It starts nothing.
-func New(cfg Config) *Mover { return &Mover{cfg: cfg, jobs: map[jobKey]*job{}} }
+func New(cfg Config) *Mover {
+	m := &Mover{cfg: cfg, jobs: map[jobKey]*job{}}
+	m.interrupted.Store(new(time.Now()))
+	return m
+}
 
 // Run runs the jobs and ends abandoned freezes while this node is the leader, until ctx ends.
 func (m *Mover) Run(ctx context.Context) error {
@@ -70,6 +82,8 @@ func (m *Mover) Run(ctx context.Context) error {
 }
 
 func (m *Mover) lead(ctx context.Context) {
+	m.interrupted.Store(new(time.Now()))
+	m.running.Go(func() { m.tidy(ctx) })
 	m.mu.Lock()
 	m.wanted, m.begin = time.Now(), func(j *job) {
 		var during context.Context
@@ -160,13 +174,17 @@ func (m *Mover) checkFrozen() error {
 
 // End implements adoption.Data.
 func (m *Mover) End(ctx context.Context, dryRun, thaw bool) error {
+	var err error
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.drop(func(j *job) bool { return j.DryRun == dryRun })
-	if !thaw {
-		return nil
+	if thaw {
+		err = m.thaw(ctx)
 	}
-	return m.thaw(ctx)
+	m.mu.Unlock()
+	if thaw && err == nil {
+		_, err = m.withdraw(ctx)
+	}
+	return err
 }
 
 func (m *Mover) frozen() (all []record.Hold, _ error) {
@@ -212,7 +230,7 @@ func (m *Mover) thaw(ctx context.Context) error {
 		m.wanted = time.Now() // there is no need to look again soon
 		return err
 	}
-	m.cfg.Log.Warn("the retirement has stopped, so this region serves its data again; any copies stay in the new home")
+	m.cfg.Log.Warn("the retirement has stopped, so this region serves its data again, and withdraws any copies from the new home")
 	for _, hold := range held {
 		hold.Release, hold.Writer = true, writer("federation")
 		_, failed := m.cfg.Region.Propose(ctx, record.Op{Type: record.OpHold, Hold: &hold})
