@@ -15,7 +15,7 @@ import (
 // listeners decides which failures of listeners end the proxy.
 type listeners struct {
 	*listener.Set
-	single bool // the proxy has no gateway, so it is useless without its port
+	single bool // the proxy has one port, and is useless without it
 	// fromFiles is set with -f. An access log that cannot be opened is then a warning, because a rejection would stop its retries.
 	fromFiles bool
 	fatal     chan error

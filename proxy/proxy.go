@@ -74,8 +74,9 @@ type Config struct {
 	Started func(Controls)
 	// Ready, if set, is called once the first configuration is served.
 	Ready func(listeners []Address, admin string)
-	// Listening, if set, is called once after Ready, when the proxy has a listener.
+	// Listening, if set, is called once after Ready, when the proxy has a listener or Sidecar.Complete agrees.
 	Listening func(addresses []Address, admin string)
+	Sidecar   Sidecar
 	// Leave is closed to announce a shutdown: HTTP clients are asked to close their connections, but ports stay open.
 	Leave <-chan struct{}
 	// Force ends a drain at once.
@@ -185,7 +186,7 @@ func newEngine(c Config) (*engine, error) {
 	}
 	routes := router.New(e.clusters, e.stats)
 	e.routes = routes
-	e.listeners = newListeners(c.Bootstrap.Gateway == "", listener.Config{
+	e.listeners = newListeners(c.Bootstrap.Gateway == "" && c.Bootstrap.Service == "", listener.Config{
 		ID: c.Bootstrap.ID, Certs: e.certs, Clusters: e.clusters, Routes: routes, Stats: e.stats, Logs: e.logs,
 		AllowPaths: c.Bootstrap.AllowPaths, DataDir: c.DataDir, Log: c.Log,
 	})
@@ -207,7 +208,7 @@ func (e *engine) reportListening(ctx context.Context, admin string) <-chan time.
 		return nil
 	}
 	addresses := e.listeners.Addresses()
-	if len(addresses) == 0 {
+	if !e.complete(addresses) {
 		return time.After(interval)
 	}
 	e.Listening(addresses, admin)
@@ -264,7 +265,7 @@ func (e *engine) serve(ctx, running context.Context, admin string) error {
 // admit returns an error if the proxy cannot start. Every check belongs here, before a previous process is dismissed.
 func (e *engine) admit(ctx context.Context) error {
 	check := func(withoutCertificate []string) error {
-		if err := e.listeners.check(withoutCertificate, e.Claim != nil); err != nil || e.Verify == nil {
+		if err := cmp.Or(e.listeners.check(withoutCertificate, e.Claim != nil), e.checkSidecarPorts()); err != nil || e.Verify == nil {
 			return err
 		}
 		return e.Verify(e.listeners.Addresses())

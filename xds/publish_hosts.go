@@ -47,7 +47,7 @@ func (p *publisher) hosts(b *batch, has func(cluster string) bool, w *resources.
 // hostsOf returns the source of a group's hosts for one batch.
 func (p *publisher) hostsOf(m *ir.Mesh, k groupKey) func(name string) (ir.Host, bool) {
 	whole := func(name string) (ir.Host, bool) { return m.Host(k.role, k.namespace, name) }
-	if !p.dialect.LinksHosts {
+	if !p.dialect.LinksHosts || k.role != ir.RoleEdge { // a sidecar may not have loaded the other host
 		return whole
 	}
 	return (&resources.Linker{Whole: whole, Own: func(name string) (ir.Host, bool) { return m.OwnHost(k.namespace, name) }}).Host

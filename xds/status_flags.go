@@ -24,7 +24,7 @@ type policyFlags struct {
 }
 
 func (f *policyFlags) read(n *corev3.Node) error {
-	if metadata(n, resources.MetadataRole) != resources.BuiltinRole {
+	if !strings.HasPrefix(metadata(n, resources.MetadataRole), resources.BuiltinRolePrefix) {
 		return nil
 	}
 	names := metadata(n, resources.MetadataRuleSets)

@@ -194,8 +194,9 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 
 // readEngine recognizes a built-in proxy, or the version of an Envoy.
 func (c *client) readEngine(n *corev3.Node) {
-	if c.role == resources.BuiltinRole {
-		c.role, c.separateHosts, c.dialect.Builtin = ir.RoleEdge, true, true
+	name, builtin := strings.CutPrefix(string(c.role), resources.BuiltinRolePrefix)
+	if role := ir.Role(name); builtin && (role == ir.RoleEdge || role == ir.RoleSidecar || role == ir.RoleMeshGateway) {
+		c.role, c.separateHosts, c.dialect.Builtin = role, true, true
 		c.dialect.LinksHosts = metadata(n, resources.MetadataLinks) == "true"
 		return
 	}

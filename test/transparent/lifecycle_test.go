@@ -82,7 +82,7 @@ func TestLifecycle_InvalidFlags(t *testing.T) {
 	const sidecar = "run a --service web --transparent "
 	for _, c := range [][2]string{
 		{"run a --transparent", "requires --service"},
-		{"run a --transparent --engine builtin --listen 127.0.0.1:80", "requires Envoy"},
+		{sidecar + "--engine builtin -- --concurrency 1", "only valid for Envoy"},
 		{"bootstrap a --grpc --service web --transparent", "only valid for Envoy"},
 		{sidecar + "--listen 127.0.0.1:80", "cannot be used with --transparent"},
 		{sidecar + "--upstream db=15001", "both use port 15001"},

@@ -185,8 +185,10 @@ func ParseListen(field, text string) (netip.AddrPort, error) {
 }
 
 const (
-	// BuiltinRole is the MetadataRole of a built-in proxy. Servers that only know Envoy reject it.
-	BuiltinRole = "builtin-edge"
+	// BuiltinRole is the MetadataRole of a built-in edge. Servers that only know Envoy reject it.
+	BuiltinRole = BuiltinRolePrefix + "edge"
+	// BuiltinRolePrefix precedes the role of every built-in proxy, so that a server rejects a role which it has only for Envoy.
+	BuiltinRolePrefix = "builtin-"
 	// BuiltinNoLeader starts the error with which a server that has no leader sends a built-in proxy away.
 	BuiltinNoLeader = "this server has no leader"
 	// BuiltinRequireLeader is the gRPC metadata of a stream that such a server must reject.
@@ -200,19 +202,24 @@ const (
 // BuiltinNode returns the message with which a built-in proxy describes itself. Of the token, only its
 // presence matters.
 func BuiltinNode(o EnvoyBootstrapOptions, version string) (*corev3.Node, error) {
-	if o.Transparent || o.Role != "" && ir.Role(o.Role) != ir.RoleEdge {
-		return nil, fault.Field("role", "the built-in proxy can only be an edge or a gateway")
-	}
-	metadata, err := o.listeners(ir.RoleEdge)
+	role, err := o.role()
 	if err != nil {
 		return nil, err
 	}
-	_, err = ParseStatsLevel("stats", o.Stats, ir.RoleEdge)
+	metadata, err := o.listeners(role)
+	if err != nil {
+		return nil, err
+	}
+	_, err = ParseStatsLevel("stats", o.Stats, role)
+	err = cmp.Or(err, o.workingSet(role, object{}, metadata), o.statsInterval(metadata))
 	if err := cmp.Or(err, clientInfo{ID: o.ID}.validate(), envoyconf.AllowPaths(metadata, o.AllowPaths)); err != nil {
 		return nil, err
 	}
-	maps.Copy(metadata, clientInfo{Tenant: o.Tenant, Namespace: o.Namespace, Token: o.Token}.metadata(BuiltinRole))
-	if metadata[MetadataLoad] = "true"; o.Stats != "" {
+	maps.Copy(metadata, clientInfo{Tenant: o.Tenant, Namespace: o.Namespace, Token: o.Token}.metadata(BuiltinRolePrefix+role))
+	if role != ir.RoleMeshGateway { // its callers report their requests
+		metadata[MetadataLoad] = "true"
+	}
+	if o.Stats != "" {
 		metadata[MetadataStats] = o.Stats
 	}
 	metadata[MetadataRuleSets], metadata[MetadataSecrets] = strings.Join(o.RuleSets, ","), strconv.FormatBool(o.HasSecrets)
@@ -225,7 +232,7 @@ func BuiltinNode(o EnvoyBootstrapOptions, version string) (*corev3.Node, error) 
 		return nil, err
 	}
 	n := &corev3.Node{
-		Id: o.ID, Cluster: string(ir.RoleEdge), Locality: &corev3.Locality{Region: o.Region, Zone: o.Zone}, Metadata: &structpb.Struct{},
+		Id: o.ID, Cluster: string(role), Locality: &corev3.Locality{Region: o.Region, Zone: o.Zone}, Metadata: &structpb.Struct{},
 		UserAgentName: BuiltinAgent, UserAgentVersionType: &corev3.Node_UserAgentVersion{UserAgentVersion: version},
 	}
 	return n, n.GetMetadata().UnmarshalJSON(text)

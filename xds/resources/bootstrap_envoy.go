@@ -76,12 +76,9 @@ type object = map[string]any
 // EnvoyBootstrap returns a bootstrap for Envoy, in YAML. It lists all servers, so that Envoy switches to another when
 // one fails, and detects that by keepalive.
 func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
-	role := ir.Role(o.Role)
-	if role == "" {
-		role = ir.RoleEdge
-	}
-	if role != ir.RoleEdge && role != ir.RoleSidecar && role != ir.RoleMeshGateway {
-		return nil, fault.Field("role", "%q is not a valid role: use edge, sidecar or mesh-gateway", o.Role)
+	role, err := o.role()
+	if err != nil {
+		return nil, err
 	}
 	if o.Admin == "" {
 		o.Admin = "127.0.0.1:0"
@@ -98,12 +95,8 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 		return nil, err
 	}
 	stats, err := ParseStatsLevel("stats", o.Stats, role)
-	interval := cmp.Or(o.StatsInterval, DefaultStatsInterval)
-	if err := cmp.Or(err, CheckStatsInterval("stats-interval", interval)); err != nil {
+	if err := cmp.Or(err, o.statsInterval(metadata)); err != nil {
 		return nil, err
-	}
-	if interval != DefaultStatsInterval {
-		metadata[MetadataStatsInterval] = interval.String()
 	}
 	if stats != StatsRoutes {
 		metadata[MetadataStats] = o.Stats
@@ -143,8 +136,25 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if manager := o.clusterManager(role, metadata); len(manager) > 0 {
 		bootstrap["cluster_manager"] = manager
 	}
-	sendFigures(bootstrap, stats, interval)
+	sendFigures(bootstrap, stats, cmp.Or(o.StatsInterval, DefaultStatsInterval))
 	return bootstrapYAML(bootstrap)
+}
+
+func (o *EnvoyBootstrapOptions) role() (ir.Role, error) {
+	role := cmp.Or(ir.Role(o.Role), ir.RoleEdge)
+	if role != ir.RoleEdge && role != ir.RoleSidecar && role != ir.RoleMeshGateway {
+		return "", fault.Field("role", "%q is not a valid role: use edge, sidecar or mesh-gateway", o.Role)
+	}
+	return role, nil
+}
+
+// statsInterval validates StatsInterval, and adds it to node.metadata unless it is the default.
+func (o *EnvoyBootstrapOptions) statsInterval(metadata map[string]any) error {
+	interval := cmp.Or(o.StatsInterval, DefaultStatsInterval)
+	if interval != DefaultStatsInterval {
+		metadata[MetadataStatsInterval] = interval.String()
+	}
+	return CheckStatsInterval("stats-interval", interval)
 }
 
 // MetadataLoad is "true" in the node.metadata of an Envoy that sends load reports.

@@ -13,14 +13,12 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	dto "github.com/prometheus/client_model/go"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -45,7 +43,7 @@ type Source struct {
 	DataDir string
 	// Version is that of the program.
 	Version string
-	// ReportInterval is the time between reports of statistics. The default is 5 s.
+	// ReportInterval is the time between reports of statistics. The default is that of Bootstrap.
 	ReportInterval time.Duration
 }
 
@@ -88,6 +86,8 @@ type Client struct {
 	started  time.Time
 	saved    resourceSet       // the copy of the last run, until the proxy is ready
 	failures map[string]string // the last logged error of each server
+	tooOld   map[string]bool   // the servers that do not know the role
+	giveUp   context.CancelCauseFunc
 }
 
 // New validates a source and returns its client.
@@ -105,7 +105,10 @@ func New(source Source, to Targets, log *slog.Logger) (*Client, error) {
 	if err := source.dialer().Check(); err != nil {
 		return nil, err
 	}
-	c := &Client{source: source, node: node, log: log, state: newState(to, log), reports: make(chan []*dto.MetricFamily, 1), failures: map[string]string{}}
+	c := &Client{
+		source: source, node: node, log: log, state: newState(to, log), reports: make(chan []*dto.MetricFamily, 1),
+		failures: map[string]string{}, tooOld: map[string]bool{},
+	}
 	if source.DataDir != "" {
 		if c.saver, err = newSaver(source.DataDir, source.Bootstrap, log); err != nil {
 			return nil, err
@@ -125,10 +128,12 @@ func (c *Client) WithoutCertificate() []string { return c.state.unopened }
 // Connected reports whether the client has a stream on which a server has responded.
 func (c *Client) Connected() bool { return c.connected.Load() }
 
-// Run follows the servers until ctx ends. It may be called once.
+// Run follows the servers until ctx ends, or until a starting proxy finds them all too old for its role. It may be called once.
 func (c *Client) Run(ctx context.Context) error {
 	var parts sync.WaitGroup
 	defer parts.Wait()
+	ctx, c.giveUp = context.WithCancelCause(ctx)
+	defer c.giveUp(nil)
 	parts.Go(func() { c.collectStats(ctx) })
 	if c.saver != nil {
 		c.saved = c.saver.load()
@@ -140,6 +145,9 @@ func (c *Client) Run(ctx context.Context) error {
 		c.rotateRegions(ctx)
 	} else {
 		c.rotate(ctx)
+	}
+	if err := context.Cause(ctx); fault.Is(err, fault.Unsupported) {
+		return err
 	}
 	return nil
 }
@@ -189,8 +197,8 @@ func (c *Client) restoreSaved(ctx context.Context) {
 // logFailure logs why a stream ended, unless the previous one to that server ended for the same reason.
 func (c *Client) logFailure(server string, err error) {
 	reason := status.Convert(err).Message()
-	if status.Code(err) == codes.InvalidArgument && strings.Contains(reason, resources.BuiltinRole) {
-		reason = "the server is too old for the built-in proxy: upgrade it, or use Envoy"
+	if rejectsRole(err) {
+		reason = c.noteTooOld(server)
 	}
 	c.state.progress.disconnect(server, reason)
 	if c.failures[server] != reason {

@@ -18,6 +18,7 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 	"supercluster/internal/mesh/xdsconn"
+	"supercluster/xds/resources"
 )
 
 // statsPerMessage keeps the messages of a large report below the server's size limit.
@@ -26,7 +27,7 @@ const statsPerMessage = 2000
 // collectStats takes a report in each interval. It replaces one that no server has accepted, since
 // counts from a longer time would show as a peak.
 func (c *Client) collectStats(ctx context.Context) {
-	for lifecycle.Sleep(ctx, cmp.Or(c.source.ReportInterval, 5*time.Second)) {
+	for lifecycle.Sleep(ctx, cmp.Or(c.source.ReportInterval, c.source.Bootstrap.StatsInterval, resources.DefaultStatsInterval)) {
 		select {
 		case <-c.reports:
 		default:

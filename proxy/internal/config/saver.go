@@ -14,6 +14,7 @@ import (
 	"sync"
 	"syscall"
 	"time"
+	"cmp"
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
@@ -66,7 +67,7 @@ func newSaver(dir string, options resources.EnvoyBootstrapOptions, log *slog.Log
 func (s *saver) load() resourceSet {
 	options, set, err := readJournal(s.path)
 	if err == nil && !sameProxy(options, s.options) {
-		err = fault.New(fault.Invalid, "it was saved with another ID, tenant, namespace, gateway, --listen, --trusted-hops or --allow-path")
+		err = fault.New(fault.Invalid, "it was saved with another ID, tenant, namespace, role, gateway, service, instance, address or allowed path")
 	}
 	if err == nil {
 		return set
@@ -79,7 +80,14 @@ func (s *saver) load() resourceSet {
 
 func sameProxy(a, b resources.EnvoyBootstrapOptions) bool {
 	return a.ID == b.ID && registry.NamespaceOf(a.Tenant, a.Namespace) == registry.NamespaceOf(b.Tenant, b.Namespace) &&
-		a.Gateway == b.Gateway && a.Listen == b.Listen && a.TrustedHops == b.TrustedHops && slices.Equal(a.AllowPaths, b.AllowPaths)
+		a.Gateway == b.Gateway && a.Listen == b.Listen && a.TrustedHops == b.TrustedHops && slices.Equal(a.AllowPaths, b.AllowPaths) &&
+		cmp.Or(a.Role, "edge") == cmp.Or(b.Role, "edge") && sameSidecar(a, b)
+}
+
+// sameSidecar compares the options that determine the identity and the listeners of a sidecar.
+func sameSidecar(a, b resources.EnvoyBootstrapOptions) bool {
+	return a.Service == b.Service && a.Instance == b.Instance && slices.Equal(a.Upstreams, b.Upstreams) &&
+		a.SidecarBind == b.SidecarBind && a.AppAddress == b.AppAddress && a.Transparent == b.Transparent && a.IPv4Only == b.IPv4Only
 }
 
 // add queues changes, and takes ownership of the set. It does nothing on a nil saver.

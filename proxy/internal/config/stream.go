@@ -68,7 +68,8 @@ func (c *Client) follow(ctx context.Context, server string) error {
 		c.state.progress.connect(server)
 		c.log.Info("receiving configuration", "server", server)
 		parts.Go(func() { c.keepReporting(ctx, "statistics", conn, c.sendStats) })
-		if slices.Contains(c.source.Bootstrap.Servers, server) { // another region would count the load as that of its own callers
+		// Another region would count the load as that of its own callers.
+		if c.node.GetMetadata().GetFields()[resources.MetadataLoad] != nil && slices.Contains(c.source.Bootstrap.Servers, server) {
 			parts.Go(func() { c.keepReporting(ctx, "load", conn, c.sendLoad) })
 		}
 	})

@@ -46,6 +46,8 @@ type builtinRun struct {
 	required int
 	// starter is the connection to the `proxy reload` that has started this process, or nil.
 	starter *lineConn
+	// missingPort describes the port that a sidecar waits for.
+	missingPort atomic.Pointer[string]
 	// controls is set once the proxy has started.
 	controls atomic.Pointer[proxy.Controls]
 }
@@ -132,9 +134,7 @@ func (b *builtinRun) serve(ctx context.Context, source proxy.Source) error {
 	defer reporting.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	slow := time.AfterFunc(slowStart, func() {
-		b.app.Remark("warning: not ready after %v; see the log and %s", slowStart, b.statusSource())
-	})
+	slow := time.AfterFunc(slowStart, b.warnNotReady)
 	defer slow.Stop()
 	source.Version = b.app.Version
 	b.restrictIssuers(source.Bootstrap.Tenant, source.Bootstrap.Namespace)
@@ -143,15 +143,24 @@ func (b *builtinRun) serve(ctx context.Context, source proxy.Source) error {
 	c := proxy.Config{
 		Source: source, Admin: b.envoy.Admin, DrainTimeout: b.config.DrainTimeout, MinDrain: b.config.MinDrain,
 		Log: b.log, Force: b.signals.force, Reopen: b.signals.reopen, Access: b.access, Firewall: b.firewall,
-		Verify: b.checkListeners, Listening: b.announce, Leave: b.status.server.Leaving(), Retire: b.reloads.retire,
+		Verify: b.checkListeners, Leave: b.status.server.Leaving(), Retire: b.reloads.retire,
 		Started: func(c proxy.Controls) { b.controls.Store(&c) },
-		Ready: func([]proxy.Address, string) {
+		Listening: func(addresses []proxy.Address, admin string) {
 			slow.Stop()
+			b.printReady(listenersOf(addresses), admin)
+		},
+		Ready: func([]proxy.Address, string) {
+			if b.envoy.Service == "" {
+				slow.Stop()
+			}
 			if b.region != nil {
 				b.region.Confirm()
 			}
 			reporting.Go(func() { b.serveUnit(ctx) })
 		},
+	}
+	if b.envoy.Service != "" {
+		c.Sidecar = proxy.Sidecar{Complete: b.hasPorts, OptionalPort: b.patient}
 	}
 	if b.starter != nil {
 		c.Claim = b.claim
@@ -168,13 +177,33 @@ func (b *builtinRun) serve(ctx context.Context, source proxy.Source) error {
 	}
 }
 
-// announce prints the ready line.
-func (b *builtinRun) announce(addresses []proxy.Address, admin string) {
+func (b *builtinRun) warnNotReady() {
+	reason := ""
+	if missing := b.missingPort.Load(); missing != nil {
+		reason = ": " + *missing
+	}
+	b.app.Remark("warning: not ready after %v%s; see the log and %s", slowStart, reason, b.statusSource())
+}
+
+// hasPorts implements proxy.Sidecar.Complete.
+func (b *builtinRun) hasPorts(open []proxy.Address, inUse bool) bool {
+	missing := b.missing(listenersOf(open))
+	if inUse {
+		missing = "a port of the sidecar is already in use"
+	}
+	if missing != "" {
+		b.missingPort.Store(&missing)
+		b.status.server.NotReady(missing)
+	}
+	return missing == ""
+}
+
+func listenersOf(addresses []proxy.Address) []envoy.Listener {
 	listeners := make([]envoy.Listener, len(addresses))
 	for i, a := range addresses {
 		listeners[i] = envoy.Listener{Name: a.Name, Address: a.Address}
 	}
-	b.printReady(listeners, admin)
+	return listeners
 }
 
 // checkListeners fails if a required listener is not open, and warns if there is none.
@@ -190,7 +219,7 @@ func (b *builtinRun) checkListeners(addresses []proxy.Address) error {
 		return fault.New(fault.Conflict, "cannot open %s of gateway %q", cli.CountText(b.required-len(open), "listener"), b.envoy.Gateway).
 			WithHint("the log has the reason")
 	}
-	if len(open) == 0 {
+	if len(open) == 0 && b.envoy.Service == "" {
 		b.app.Remark("warning: the proxy has no listener yet; check that its gateway exists, and see %s", b.statusSource())
 	}
 	return nil

@@ -67,8 +67,8 @@ func (e *engineFlags) check(cmd *cobra.Command, role string, envoyArguments []st
 		return fault.Field("--engine", "%q is not an engine", e.name).WithHint("use envoy or builtin")
 	case len(envoyArguments) > 0 || cmd.Flags().Changed("envoy"):
 		return fault.New(fault.Invalid, "--envoy and the arguments after -- are only valid for Envoy").WithHint("omit them for the built-in proxy")
-	case cmp.Or(role, string(ir.RoleEdge)) != string(ir.RoleEdge):
-		return fault.Field("--role", "must be edge for the built-in proxy").WithHint("use Envoy for sidecars and mesh gateways")
+	case cmd.Flags().Changed("file") && cmp.Or(role, string(ir.RoleEdge)) != string(ir.RoleEdge):
+		return fault.Field("--role", "must be edge with --file").WithHint("sidecars and mesh gateways require servers")
 	case cmd.Flags().Changed("foreign-issuers") && e.foreignIssuers != "none" &&
 		slices.ContainsFunc(strings.Split(e.foreignIssuers, ","), func(url string) bool { return !policy.IsHTTPS(url) }):
 		return fault.Field("--foreign-issuers", "must be https URLs that are separated by commas, or none")
@@ -76,9 +76,7 @@ func (e *engineFlags) check(cmd *cobra.Command, role string, envoyArguments []st
 		return fault.Field("--log-level", "%q is not one of debug, info, warn, error", e.logLevel)
 	}
 	e.dataDir, err = config.Path(e.dataDir)
-	return cmp.Or(err, cli.RejectFlags(cmd, "requires Envoy, because the built-in proxy cannot be a sidecar or a mesh gateway",
-		"service", "instance", "upstream", "uses", "services", "sidecar-bind", "app-address", "mesh-gateway", "transparent"),
-		cli.RejectFlags(cmd, "requires Envoy, because the built-in proxy always reports every 5s", "stats-interval"))
+	return err
 }
 
 func (e *engineFlags) checkFileMode(cmd *cobra.Command) error {
@@ -86,5 +84,7 @@ func (e *engineFlags) checkFileMode(cmd *cobra.Command) error {
 		return fault.Field("--file", "requires the built-in proxy").
 			WithHint("omit --engine; for Envoy, start a region with `supercluster dev` and use `supercluster apply`")
 	}
-	return cli.RejectServerFlags(cmd, "connect", "proxy-cert", "proxy-key", "proxy-ca", "proxy-token-file")
+	return cmp.Or(cli.RejectServerFlags(cmd, "connect", "proxy-cert", "proxy-key", "proxy-ca", "proxy-token-file", "stats-interval"),
+		cli.RejectFlags(cmd, "cannot be used with --file, because sidecars and mesh gateways require servers",
+			"service", "instance", "upstream", "uses", "services", "sidecar-bind", "app-address", "mesh-gateway", "transparent"))
 }

@@ -40,8 +40,8 @@ const defaultMinDrain = 5 * time.Second
 
 const proxyRunHelp = `Run Envoy or the built-in load balancer, and drain it on SIGTERM. The flags include those of "proxy bootstrap".
 
-With --engine builtin, this process is the proxy. It can be an edge or a gateway, but not a sidecar. It keeps serving
-while the servers are down, and with --data-dir it can also start without them. A new process with the same ID takes
+With --engine builtin, this process is the proxy. It can be an edge, a gateway, a sidecar or a mesh gateway. It keeps
+serving while the servers are down, and with --data-dir it can also start without them. A new process with the same ID takes
 over its ports. It applies access and waf policies itself. API keys and passwords require a credential with the roles proxy
 and authenticator, and logins require --secrets. SIGHUP reloads --secrets and --rules.
 
@@ -74,6 +74,7 @@ func proxyRunCommand(a *cli.App) *cobra.Command {
   supercluster proxy run lb -f /etc/lb/ --gateway edge --check
   supercluster proxy run edge-1 --engine builtin --gateway edge --data-dir /var/lib/edge-1 --admin 127.0.0.1:9901
   supercluster proxy run db-1 --service db --instance db-1
+  supercluster proxy run db-1 --service db --instance db-1 --engine builtin
   supercluster proxy run web-1 --service web --instance web-1 --listen 127.0.0.1:10000 --upstream db=5432 --token-file web.token
   supercluster proxy run web-1 --service web --listen 127.0.0.1:10000 --uses cart,prices.billing
   supercluster proxy run web-1 --service web --instance web-1 --transparent --status-listen :15021
@@ -114,6 +115,10 @@ func proxyRunCommand(a *cli.App) *cobra.Command {
 		if r.hasMinDrain = f.Changed("min-drain"); r.hasMinDrain && (r.config.MinDrain < 0 || r.config.MinDrain > r.config.DrainTimeout) {
 			return fault.Field("--min-drain", "must be between 0s and --drain-timeout, which is %v", r.config.DrainTimeout)
 		}
+		if o := &r.envoy; o.Role == "sidecar" && !r.hasMinDrain && (o.Listen != "" || len(o.Upstreams) > 0 || o.Transparent) {
+			r.config.MinDrain = defaultMinDrain
+		}
+		r.config.StopsLast = r.envoy.Role == "sidecar" && r.hasMinDrain && r.config.MinDrain == 0
 		stop, err := r.serveStatus(cmd)
 		if err != nil {
 			return err
@@ -138,7 +143,7 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 	const exitNotFound = 127
 	c := &r.config
 	if c.Program, err = envoy.Find(c.Program); err != nil {
-		if e, ok := fault.As(err); ok && r.envoy.Role == "edge" {
+		if e, ok := fault.As(err); ok {
 			err = e.WithHint("use --engine builtin, which needs no other program; or %s", e.Hint)
 		}
 		return cli.ExitCode{Code: exitNotFound, Err: err}
@@ -163,9 +168,6 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 		return err
 	}
 	c.Sidecar, c.Mesh, c.Transparent = r.envoy.Role == "sidecar", r.envoy.Service != "", r.envoy.Transparent
-	if c.Sidecar && !r.hasMinDrain && (r.envoy.Listen != "" || len(r.envoy.Upstreams) > 0 || r.envoy.Transparent) {
-		c.MinDrain = defaultMinDrain
-	}
 	if c.Mesh {
 		if err := r.envoy.checkFree(ctx, r.instance); err != nil {
 			return err
@@ -179,7 +181,6 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 	c.Missing, c.Ready, c.Remark = r.missing, r.printReady, r.app.Remark
 	c.Leave, c.NotReady = r.status.server.Leaving(), r.status.server.NotReady
 	c.OptionalPort = r.envoy.Instance != "" && r.patient && !r.envoy.Transparent
-	c.StopsLast = c.Sidecar && r.hasMinDrain && c.MinDrain == 0
 	if r.status.listen != "" {
 		c.Hung = r.status.server.SetHung
 	}
@@ -258,7 +259,7 @@ func (r *proxyRun) followToken(ctx context.Context, source client.TokenSource) (
 	return func() { cancel(); running.Wait() }, nil
 }
 
-// missing describes a port that the flags ask for and that Envoy has not opened, or returns "".
+// missing describes a port that the flags ask for and that the proxy has not opened, or returns "".
 func (r *proxyRun) missing(listeners []envoy.Listener) string {
 	ports, _ := r.envoy.outboundPorts() // the flags were validated
 	for _, p := range ports {

@@ -44,7 +44,7 @@ func (b *bootstrapFlags) checkSidecar(ctx context.Context, c *cli.Client, who pr
 	for _, address := range o.exposed() {
 		warnings = append(warnings, fmt.Sprintf("%s is not a loopback address: anyone who can reach it makes calls with the identity of %s", address, o.Service))
 	}
-	if o.Admin != "" && !client.IsLoopback(o.Admin) {
+	if o.Admin != "" && !client.IsLoopback(o.Admin) && !b.builtin { // the admin interface of the built-in proxy changes nothing
 		warnings = append(warnings, fmt.Sprintf("--admin %s is not a loopback address: anyone who can reach it can stop or reconfigure the sidecar", o.Admin))
 	}
 	if o.Instance == "" {
