@@ -23,7 +23,7 @@ func (e *engine) policies(env filter.Env) router.Policies {
 		lifecycle.Part{Name: "traces", Run: traces.Run})
 	return router.Policies{Tracing: traces.Listener, Responded: contents.Invalidate, Builders: []filter.Builder{
 		// These change responses, including the rejections of later filters. Preflights have no credentials.
-		transform.Compress, transform.CORS, transform.Response, router.Sign, transform.Preflight, contents.Errors,
+		transform.Compress, transform.CORS, transform.Response, e.routes.Sign, transform.Preflight, contents.Errors,
 		// These reject requests, the cheapest first. They see what the client sent.
 		limits.Early, transform.BodyLimit, e.access.Check, limits.Late, waf.Inspect,
 		// These handle the admitted requests.

@@ -60,7 +60,8 @@ type Config struct {
 	// Admin is the host and port of the admin interface. If it is empty, there is none.
 	Admin string
 	// DrainTimeout bounds the wait for connections at the end. For MinDrain of that time, the proxy reports
-	// that it is not ready but still accepts connections.
+	// that it is not ready but still accepts connections. A sidecar accepts only those of its application, and does so
+	// until it is unused.
 	DrainTimeout, MinDrain time.Duration
 	Log                    *slog.Logger
 	// AddressDir, if set, takes the place of DataDir for the last addresses of host names.
@@ -77,6 +78,8 @@ type Config struct {
 	// Listening, if set, is called once after Ready, when the proxy has a listener or Sidecar.Complete agrees.
 	Listening func(addresses []Address, admin string)
 	Sidecar   Sidecar
+	// Status, if set, passes to the next process together with the ports of the proxy.
+	Status *StatusPort
 	// Leave is closed to announce a shutdown: HTTP clients are asked to close their connections, but ports stay open.
 	Leave <-chan struct{}
 	// Force ends a drain at once.
@@ -133,6 +136,11 @@ func Run(ctx context.Context, c Config) error {
 		return err
 	}
 	defer admin.stop()
+	closeStatus, err := c.Status.share(e.listeners.Sockets())
+	if err != nil {
+		return err
+	}
+	defer closeStatus()
 
 	// The parts outlive ctx, since draining connections still need endpoints and logs.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -152,6 +160,7 @@ func Run(ctx context.Context, c Config) error {
 			e.Log.Info("a new process has taken over")
 			stopConfiguring() // the ID and the data directory now belong to that process
 			admin.stop()
+			closeStatus()
 		}
 		return nil
 	})
@@ -185,7 +194,7 @@ func newEngine(c Config) (*engine, error) {
 		e.clusters.Withheld = e.withheld
 	}
 	routes := router.New(e.clusters, e.stats)
-	e.routes = routes
+	e.routes, routes.Sidecar = routes, c.Bootstrap.Role == string(ir.RoleSidecar)
 	e.listeners = newListeners(c.Bootstrap.Gateway == "" && c.Bootstrap.Service == "", listener.Config{
 		ID: c.Bootstrap.ID, Certs: e.certs, Clusters: e.clusters, Routes: routes, Stats: e.stats, Logs: e.logs,
 		AllowPaths: c.Bootstrap.AllowPaths, DataDir: c.DataDir, Log: c.Log,
@@ -317,7 +326,9 @@ func (e *engine) drain(ctx, stopping context.Context, announce bool) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if announce {
+		if announce && e.routes.Sidecar {
+			e.outlastApplication(ctx, cancel)
+		} else if announce {
 			select {
 			case <-time.After(e.MinDrain):
 			case <-e.listeners.Sockets().Replaced():

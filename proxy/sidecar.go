@@ -1,11 +1,14 @@
 package proxy
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/proxy/internal/listener"
 	"supercluster/xds/sidecar"
 )
@@ -16,6 +19,46 @@ type Sidecar struct {
 	Complete func(open []Address, inUse bool) bool
 	// OptionalPort lets it start although it cannot open the sidecar port of its instance.
 	OptionalPort bool
+	// StopsLast is set if a stop after Config.Leave means that its application has exited.
+	StopsLast bool
+}
+
+const (
+	// quietPeriod is how long a sidecar must be unused before it closes the ports for its application.
+	quietPeriod = time.Second
+	// flushPeriod is how long TCP connections can deliver their last data after the application has exited.
+	flushPeriod = 3 * time.Second
+	drainPoll   = 50 * time.Millisecond
+)
+
+// outlastApplication closes the inbound ports, and waits while the application may still make calls. It calls cut to close the
+// connections that an application has left behind.
+func (e *engine) outlastApplication(ctx context.Context, cut func()) {
+	e.listeners.Leave()
+	start, quietSince, last := time.Now(), time.Now(), uint64(0)
+	for lifecycle.Sleep(ctx, drainPoll) && !isClosed(e.listeners.Sockets().Replaced()) {
+		now := e.listeners.Activity()
+		abandoned := e.Sidecar.StopsLast && isClosed(e.Leave) && time.Since(start) >= flushPeriod
+		done := now.Accepted + e.stats.Responses()
+		if done != last || now.Draining > 0 || now.Sessions > 0 && !abandoned || e.clusters.Requests() > 0 {
+			quietSince, last = time.Now(), done
+		}
+		if time.Since(quietSince) >= quietPeriod && time.Since(start) >= e.MinDrain {
+			if abandoned && now.Sessions > 0 {
+				cut()
+			}
+			return
+		}
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }
 
 // complete reports whether the proxy has the listeners that Config.Listening waits for.

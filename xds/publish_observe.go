@@ -39,6 +39,9 @@ func (c *client) listenerSuffix() string {
 func ownListener(v *registry.View, c *client, proxied bool) (*resources.Resource, error) {
 	o := observedIn(v, c.namespace, "", "")
 	o.Source, o.ProxyProtocol, o.NameSuffix = string(c.role), proxied, c.listenerSuffix()
+	if c.dialect.Builtin && c.role == ir.RoleSidecar {
+		return resources.BuiltinSidecarListener(c.namespace.Namespace, c.listen, o)
+	}
 	if c.dialect.Builtin {
 		return resources.BuiltinListener(c.namespace.Namespace, c.listen, c.hops, o)
 	}

@@ -49,16 +49,23 @@ func (p *publisher) openDirectory(b *batch, m *ir.Mesh, ks *kindState, g *group,
 			b.puts, failed = append(b.puts, put{typ: t, res: r}), errors.Join(failed, err)
 		}
 	}
-	add(resources.Cluster)(ondemand.LoaderCluster(d.names))
-	add(resources.Cluster)(ondemand.SecondPassCluster(d.names))
-	add(resources.Listener)(ondemand.Loader(d.names))
-	add(resources.Listener)(p.listenerOf(second))
-	add(resources.Route)(ondemand.LoaderRoutes(d.names))
-	add(resources.VirtualHost)(ondemand.CatchAll(d.names, c.scope.timeout))
+	if p.dialect.Builtin {
+		add(resources.VirtualHost)(ondemand.BuiltinCatchAll(d.names, c.scope.timeout))
+	} else {
+		add(resources.Cluster)(ondemand.LoaderCluster(d.names))
+		add(resources.Cluster)(ondemand.SecondPassCluster(d.names))
+		add(resources.Listener)(ondemand.Loader(d.names))
+		add(resources.Listener)(p.listenerOf(second))
+		add(resources.Route)(ondemand.LoaderRoutes(d.names))
+		add(resources.VirtualHost)(ondemand.CatchAll(d.names, c.scope.timeout))
+	}
 	if failed != nil {
 		return failed
 	}
-	g.directory, ks.listeners[d.names.SecondPass] = d, second
+	g.directory = d
+	if !p.dialect.Builtin {
+		ks.listeners[d.names.SecondPass] = second
+	}
 	names := make([]string, len(d.hosts.members))
 	for n, e := range d.hosts.members {
 		names[n] = e.name[len(g.hosts.Name("")):]

@@ -81,12 +81,16 @@ func (p *publisher) outboundGroupOf(b *batch, mesh *ir.Mesh, ks *kindState, in r
 		g.wildcards[t] = newWildcardSet()
 	}
 	ks.outbound.groups[in.Namespace] = g
-	p.put(b, resources.Route)(g.table.Routes())
+	if p.dialect.Builtin { // it responds by itself at an address without a host
+		p.put(b, resources.Route)(g.table.BuiltinRoutes())
+	} else {
+		p.put(b, resources.Route)(g.table.Routes())
+		p.hosts(b, g.table.HasCluster, hosts, g.wildcards[resources.VirtualHost], []string{outbound.OtherHost}, g.table.Host)
+	}
 	p.put(b, resources.Cluster)(g.table.PassCluster())
 	b.members = append(b.members,
 		membership{resources.Route, g.wildcards[resources.Route], resources.RouteName(outbound.Role, in.Namespace), true},
 		membership{resources.Cluster, g.wildcards[resources.Cluster], g.table.PassName(), true})
-	p.hosts(b, g.table.HasCluster, hosts, g.wildcards[resources.VirtualHost], []string{outbound.OtherHost}, g.table.Host)
 	p.stepDestinations(b, mesh, ks, g, outbound.Change{
 		All: true, Diffs: []ir.Diff{{Hosts: []ir.HostsChange{mesh.Everything(in.Namespace)}}}, Lookups: outbound.NewLookups(p.view, in.Tenant),
 	})
@@ -190,12 +194,19 @@ func (p *publisher) stepDestinations(b *batch, mesh *ir.Mesh, ks *kindState, g *
 func (p *publisher) buildOutboundListener(b *batch, g *outboundGroup, caller outbound.Caller) {
 	policy := addressing.OutboundOf(p.view, g.in.Service(caller.Service))
 	key := outboundKey(policy)
+	if p.dialect.Builtin && caller.IPv6 {
+		key += " ipv6"
+	}
 	var err error
 	if g.manager == nil {
 		g.manager, err = outbound.NewManager(p.dialect, g.in.Namespace, observedIn(p.view, g.in, "", ""))
 	}
 	shared := g.shared[key]
-	if err == nil && shared == nil {
+	switch {
+	case err != nil || shared != nil:
+	case p.dialect.Builtin:
+		shared, err = g.table.BuiltinListener(g.manager, policy, caller.IPv6)
+	default:
 		shared, err = g.table.Listener(g.manager, policy)
 	}
 	if err != nil {

@@ -52,9 +52,17 @@ func (p *publisher) joinUpstreams(b *batch, ks *kindState, c *client, own *ownSe
 
 // buildPort builds the listener of a local port, or closes the port if that fails.
 func (p *publisher) buildPort(b *batch, u *upstream, name string) {
-	if port := u.ports[name]; !p.put(b, resources.Listener)(sidecar.UpstreamListener(port.namespace, port.Upstream, u.policies)) {
+	if !p.put(b, resources.Listener)(p.upstreamListener(name, u)) {
 		b.drops = append(b.drops, drop{resources.Listener, name})
 	}
+}
+
+func (p *publisher) upstreamListener(name string, u *upstream) (*resources.Resource, error) {
+	port := u.ports[name]
+	if p.dialect.Builtin {
+		return resources.BuiltinUpstreamListener(name, port.Upstream, u.policies)
+	}
+	return sidecar.UpstreamListener(port.namespace, port.Upstream, u.policies)
 }
 
 // admit gives a sidecar the listener and the cluster of an upstream, or takes them away.

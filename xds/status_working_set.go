@@ -22,7 +22,10 @@ func (s *session) describeWorkingSet() *pb.WorkingSet {
 		Hosts: size(s.base(resources.VirtualHost)), Clusters: size(s.base(resources.Cluster)),
 	}
 	if s.working.onDemand() && out.GetHosts() > 0 { // the sets are empty once the stream has ended
-		out.Mode, out.Hosts, out.Clusters = resources.ServicesOnDemand, out.GetHosts()-1, out.GetClusters()-2 // without those that load
+		out.Mode, out.Hosts = resources.ServicesOnDemand, out.GetHosts()-1 // without the resources that load
+		if !s.client.dialect.Builtin {
+			out.Clusters -= 2
+		}
 	}
 	return out
 }

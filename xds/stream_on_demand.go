@@ -105,6 +105,7 @@ func (l *loading) demand(sub *subscription, names []string, has map[string]strin
 	switch {
 	case has[w.dir.names.Loader] != "" || has[w.dir.names.CatchAll] != "":
 		w.start(p, nil, nil)
+	case t == resources.Cluster && s.client.dialect.Builtin: // only its hosts show whether it has loaded on demand
 	case t != resources.Listener && w.onDemand() && len(has) > w.dir.large: // it shares the group's sets instead of copying them
 		w.loadAll(p, "it had all of them when it connected; restart it to change that")
 	}
@@ -157,7 +158,7 @@ func (l *loading) warm(w *workingSet, routes []*entry) {
 // awaitedUntil returns until when the hosts of a sidecar that has just begun to load on demand wait for its loader,
 // since the catch-all host needs that. It is zero if they do not.
 func (l *loading) awaitedUntil(s *subscriber, now time.Time) time.Time {
-	if w := s.working; w != nil && !l.ready && !w.grown.IsZero() {
+	if w := s.working; w != nil && !l.ready && !w.grown.IsZero() && !s.client.dialect.Builtin {
 		if end := w.grown.Add(s.limits.Gate); now.Before(end) {
 			return end
 		}

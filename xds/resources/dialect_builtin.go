@@ -216,6 +216,9 @@ func (w gatewayListener) builtin() (*Resource, error) {
 			l.Routes = RouteName(ir.RoleEdge, w.gateway.GetNamespace())
 		}
 	}
+	if w.outbound {
+		l.Routes, l.Outbound = RouteName(ir.RoleSidecar, w.gateway.GetNamespace()), &pb.BuiltinOutbound{}
+	}
 	return w.observed.withPlain(func(o Observed) (*Resource, error) {
 		l.Logs, l.Tracing = w.as(o).builtinLogs(), nil
 		if t := o.GetTracing(); t.GetService() != "" && policy.ServesHTTP(w.listener) {

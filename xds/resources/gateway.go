@@ -66,6 +66,7 @@ type gatewayListener struct {
 	secrets  []*Resource // with the certificates
 	observed Observed
 	trusted  bool // the chain being built is for the peers in trusted_networks
+	outbound bool // it is the listen address of a built-in sidecar
 }
 
 func (w gatewayListener) as(o Observed) gatewayListener {

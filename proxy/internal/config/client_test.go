@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
+	"supercluster/proxy/internal/router"
 	"supercluster/xds/resources"
 )
 
@@ -27,6 +28,9 @@ func oldServer(t *testing.T) (dial func(context.Context, string) (net.Conn, erro
 		var first request
 		if err := stream.RecvMsg(&first); err != nil {
 			return err
+		}
+		if first.GetNode().GetMetadata().GetFields()[resources.MetadataService] != nil {
+			return status.Error(codes.InvalidArgument, "node.metadata sc.service: requires the role sidecar or grpc")
 		}
 		return status.Errorf(codes.InvalidArgument, "%q is not a valid role", first.GetNode().GetMetadata().GetFields()[resources.MetadataRole].GetStringValue())
 	}))
@@ -49,7 +53,7 @@ func TestClient_RotatesExplainsAndProtectsTheToken(t *testing.T) {
 			}
 			return strconv.Itoa(streams), ctx.Err()
 		},
-	}, Targets{}, slog.New(slog.NewTextHandler(&log, nil)))
+	}, Targets{Routes: router.New(nil, nil)}, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,5 +86,24 @@ func TestLeaderSearch(t *testing.T) {
 			t.Errorf("%s: requires a leader: %t", step.what, required)
 		}
 		s.streamEnded(step.admitted, step.end)
+	}
+}
+
+func TestClient_SidecarGivesUpOnOldServers(t *testing.T) {
+	for want, o := range map[string]resources.EnvoyBootstrapOptions{
+		"too old for a built-in sidecar":      {Role: "sidecar", Service: "web", Instance: "web-1"},
+		"too old for a built-in mesh-gateway": {Role: "mesh-gateway", Listen: "127.0.0.1:1"},
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		dial, streams := oldServer(t)
+		o.ID, o.Servers = "old", []string{"127.0.0.1:1", "127.0.0.1:2"}
+		c, err := New(Source{Bootstrap: o, Dial: dial}, Targets{Routes: router.New(nil, nil)}, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Run(ctx); err == nil || !strings.Contains(err.Error(), want) || len(streams) != 2 {
+			t.Errorf("after %d streams: %v, want %q", len(streams), err, want)
+		}
 	}
 }

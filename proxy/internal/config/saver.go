@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,7 +15,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-	"cmp"
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"

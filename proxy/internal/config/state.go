@@ -39,6 +39,7 @@ type state struct {
 	references map[key][]key
 	answers    []*request
 	changes    resourceSet // not yet passed to the saver
+	demanded   bool        // requests have asked for hosts since the last call of requests
 
 	// The unanswered responses, or nil. A server sends no other response of the same type meanwhile.
 	clusterUpdate  *clusterUpdate
@@ -96,9 +97,13 @@ func (s *state) begin(u *update) {
 func (s *state) applyAtOnce(u *update) {
 	sub := s.subs[u.typ]
 	if u.typ == resources.VirtualHost {
+		defer s.answerDemand(u)
 		defer s.to.Routes.Stage()()
 	}
 	for _, r := range u.GetResources() {
+		if isAnswer(r) {
+			continue
+		}
 		if !sub.wildcard && sub.users[r.GetName()] == 0 {
 			continue // it was sent before the server saw the end of the subscription
 		}
@@ -181,7 +186,12 @@ func (s *state) answer(u *update) {
 // requests returns the requests that are due. The order of the types matters to a server that resumes.
 func (s *state) requests() (all []*request) {
 	for _, sub := range s.subs {
-		if r := sub.request(); r != nil {
+		first := !sub.requested
+		r := sub.request()
+		if sub.typ == resources.VirtualHost && sub.requested && (first || s.demanded) {
+			r = s.withDemand(r, first)
+		}
+		if r != nil {
 			all = append(all, r)
 		}
 	}

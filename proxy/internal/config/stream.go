@@ -89,6 +89,8 @@ func (c *Client) exchange(ctx context.Context, stream adsStream, responses <-cha
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-c.state.nextPoll():
+		case <-c.state.to.Routes.Demand.Changed():
+			c.state.demanded = true
 		case r := <-responses:
 			if !c.connected.Swap(true) {
 				admitted()

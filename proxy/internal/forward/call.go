@@ -91,7 +91,7 @@ type call struct {
 // Send returns the response of a backend, or one that describes the failure.
 func Send(r *message.Request, to Destination, p *Policy) *message.Response {
 	c := &call{request: r, policy: p, cluster: to.Cluster}
-	c.choice = upstream.Choice{Hash: to.Hash, Hashed: to.Hashed, Reselect: p.Reselect, TriesPerPriority: p.TriesPerPriority}
+	c.choice = upstream.Choice{Hash: to.Hash, Hashed: to.Hashed, Reselect: p.Reselect, TriesPerPriority: p.TriesPerPriority, Client: r.Conn}
 	r.Service, c.choice.Login = to.Cluster.StatName(), cmp.Or(to.Cluster.Login(r.Conn), to.Session)
 	switch r.Body.(type) {
 	case nil, message.Bytes, *message.Stored:

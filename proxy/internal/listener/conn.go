@@ -23,7 +23,8 @@ type conn struct {
 	info       message.Conn
 	serverName string
 	verifiedBy *serverTLS
-	passed     bool // the service terminates its TLS, although the listener does so for other server names
+	passed     bool         // the service terminates its TLS, although the listener does so for other server names
+	to         *destination // nil unless it is a redirected connection of a sidecar's application
 	start      time.Time
 
 	transport io.Closer
@@ -37,7 +38,7 @@ func (p *port) track(transport io.Closer) *conn {
 	p.tasks.Add(1)
 	p.mu.Lock()
 	c.settings, c.server, p.conns[c] = p.current.Load().hold(), p.server, nil
-	if c.server == nil || c.settings.mixed {
+	if c.server == nil || c.settings.mixed || c.settings.destinations != nil {
 		c.ctx, c.cancel = context.WithCancel(context.Background())
 	}
 	if raw, ok := transport.(net.Conn); ok && c.server != nil {
@@ -90,6 +91,7 @@ func (p *port) accept(raw net.Conn) {
 		_ = raw.Close()
 		return
 	}
+	p.accepted.Add(1)
 	c := p.track(raw)
 	c.info.OnClose(p.set.connections.give)
 	go func() {
@@ -119,6 +121,9 @@ func (c *conn) prepare(raw net.Conn) (net.Conn, []byte) {
 	if !l.peers.contains(c.info.Peer.Addr()) || l.proxied && readProxyHeader(raw, &c.info) != nil || !l.clients.contains(c.info.Remote.Addr()) {
 		return nil, nil
 	}
+	if l.destinations != nil && !c.findDestination(raw) {
+		return nil, nil
+	}
 	stream := c.transport.(net.Conn)
 	var consumed []byte
 	var err error
@@ -138,8 +143,12 @@ func (c *conn) prepare(raw net.Conn) (net.Conn, []byte) {
 	return stream, consumed
 }
 
-// passesThrough reports whether the service terminates the TLS of a connection to a `tls` or `https` listener.
+// passesThrough reports whether the service terminates the TLS of a connection to a `tls` or `https` listener, or whether a
+// redirected connection is not parsed as HTTP.
 func (c *conn) passesThrough() bool {
+	if c.to != nil {
+		return c.to.forward != nil
+	}
 	if !c.settings.mixed {
 		return false
 	}

@@ -70,6 +70,7 @@ func (c *conn) forward(client net.Conn, consumed []byte) {
 // connect returns a connection to an endpoint, on which the caller must call Leave, or nil.
 func (c *conn) connect(f *forward, entry *accesslog.Connection, early *earlyData) (*upstream.Endpoint, *upstream.Conn) {
 	name, choice := f.shares.random(), f.choice(c.info.Remote.Addr())
+	choice.Client = &c.info
 	pause := retry.Backoff{First: f.backoff, Max: 10 * f.backoff}
 	for {
 		cluster := c.port.set.config.Clusters.Get(name)

@@ -57,7 +57,7 @@ func (s *Set) RetryLogs() (first error) {
 		s.openLogs(trial)
 		err := trial.logErr
 		if err == nil || !slices.Equal(trial.logged, l.logged) {
-			err = s.put(name, l.source)
+			err = s.put(name, l.whole())
 		}
 		trial.logs.Close()
 		if err == nil {

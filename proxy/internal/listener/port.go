@@ -20,11 +20,12 @@ const (
 
 // port serves one socket.
 type port struct {
-	set     *Set
-	at      binding // as configured
-	socket  *socket
-	current atomic.Pointer[settings] // written with both mu and set.mu
-	expiry  *time.Timer              // guarded by set.mu
+	set      *Set
+	at       binding // as configured
+	socket   *socket
+	current  atomic.Pointer[settings] // written with both mu and set.mu
+	expiry   *time.Timer              // guarded by set.mu
+	accepted atomic.Uint64
 
 	accepting, alive     context.Context
 	stopAccepting, abort func()

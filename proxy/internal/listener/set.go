@@ -56,6 +56,7 @@ type Set struct {
 
 	mu        sync.Mutex
 	closed    bool
+	leaving   bool // only the outbound listeners of a sidecar are open
 	version   uint64
 	listeners map[string]*settings
 	ports     map[binding]*port
@@ -113,10 +114,12 @@ func (s *Set) put(name string, l *pb.BuiltinListener) error {
 		}
 		next.handler = next.logs.Watch(next.handler)
 	}
+	old := s.listeners[name]
+	next.shareDestinations(old)
 	if err := s.openPorts(next); err != nil {
 		return err
 	}
-	if old := s.listeners[name]; old != nil {
+	if old != nil {
 		old.release()
 	}
 	s.version++
@@ -127,6 +130,9 @@ func (s *Set) put(name string, l *pb.BuiltinListener) error {
 
 // openPorts opens all missing sockets of a listener, or none.
 func (s *Set) openPorts(l *settings) error {
+	if s.leaving && !l.outbound() {
+		return nil
+	}
 	opened := map[binding]*socket{}
 	var displaced []*port
 	for _, at := range l.bindings {
@@ -270,12 +276,12 @@ func (s *Set) retire(p *port, removed bool) {
 	})
 }
 
-// DisableKeepAlive asks the HTTP clients of the open ports to leave, and keeps accepting new ones.
+// DisableKeepAlive asks the HTTP clients of the open ports to leave, except a sidecar's own application. It keeps accepting new ones.
 func (s *Set) DisableKeepAlive() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.ports {
-		if p.server != nil {
+		if p.server != nil && !p.current.Load().outbound() {
 			p.server.DisableKeepAlive()
 		}
 	}

@@ -53,6 +53,9 @@ type settings struct {
 	idle     time.Duration // for HTTP
 	handler  message.Handler
 
+	// destinations is nil unless it accepts the redirected connections of a sidecar's application.
+	destinations *sharedDestinations
+
 	maxConnections int  // of each socket; 0 is no limit
 	mixed          bool // it terminates TLS for some server names only
 
@@ -103,6 +106,9 @@ func parse(name string, l *pb.BuiltinListener, c Config) (*settings, error) {
 	for _, f := range l.GetForwards() {
 		err = errors.Join(err, s.addForward(f))
 	}
+	if m := l.GetOutbound().GetDestinations(); m != nil {
+		err = errors.Join(err, s.parseDestinations(m))
+	}
 	if err == nil && (s.protocol == protocolHTTPS || s.protocol == protocolTLS) {
 		s.tls, err = newServerTLS(l, c.Certs)
 	}
@@ -136,7 +142,7 @@ func (s *settings) parseAddress(g *pb.GatewayListener, allowPaths []string) erro
 	return nil
 }
 
-func (s *settings) addForward(m *pb.BuiltinForward) error {
+func (s *settings) parseForward(m *pb.BuiltinForward) (*forward, error) {
 	idle := cmp.Or(m.GetIdleTimeout(), s.source.GetSettings().GetIdleTimeout())
 	f := &forward{
 		shares: sharesOf(m), passthrough: m.GetPassthrough(), attempts: max(1, int(m.GetAttempts())), hashSource: m.GetHashSource(),
@@ -145,6 +151,11 @@ func (s *settings) addForward(m *pb.BuiltinForward) error {
 	if s.protocol == protocolUDP { // nothing else ends a session
 		f.idle = cmp.Or(idle.AsDuration(), time.Minute)
 	}
+	return f, f.clients.parse(m.GetClients())
+}
+
+func (s *settings) addForward(m *pb.BuiltinForward) error {
+	f, err := s.parseForward(m)
 	s.mixed = s.mixed || f.passthrough
 	if len(m.GetHosts()) == 0 {
 		s.forwards[""] = f
@@ -152,7 +163,7 @@ func (s *settings) addForward(m *pb.BuiltinForward) error {
 	for _, host := range m.GetHosts() {
 		s.forwards[strings.ToLower(strings.TrimPrefix(host, "*"))] = f
 	}
-	return f.clients.parse(m.GetClients())
+	return err
 }
 
 func durationOr(d *durationpb.Duration, otherwise time.Duration) time.Duration {
@@ -194,6 +205,8 @@ func (s *settings) admits(c *conn) bool {
 		return false
 	case s.tls != nil && c.info.TLS != nil && !s.tls.admits(c.info.TLS, c.verifiedBy):
 		return false
+	case s.destinations != nil:
+		return s.destinations.Load().admits(c)
 	case s.http() && !c.passed:
 		return s.clients.contains(c.info.Remote.Addr()) && (!s.mixed || s.entry(c.serverName) == nil)
 	}
@@ -202,6 +215,9 @@ func (s *settings) admits(c *conn) bool {
 
 // destinationOf is destination for a connection after its handshakes. The entry must still treat TLS as they did.
 func (s *settings) destinationOf(c *conn) *forward {
+	if c.to != nil {
+		return c.to.forward
+	}
 	f := s.destination(c.serverName, c.info.Remote.Addr())
 	if f == nil || s.tls != nil && f.passthrough != (c.info.TLS == nil) {
 		return nil

@@ -48,6 +48,36 @@ func checkPeer(c *net.UnixConn, want int) error {
 	})
 }
 
+// Offer lets the next process take a port that was opened elsewhere. Closing the result closes the port.
+func (s *Sockets) Offer(l *net.TCPListener) net.Listener {
+	k := &socket{owner: s, at: boundTo(l), fd: l, alone: make(chan struct{})}
+	k.open, k.cancel = context.WithCancel(context.Background())
+	k.offer()
+	return k
+}
+
+// Take returns the port that a running proxy has opened for an address and passed to Offer, or nil.
+func (s *Sockets) Take(address string) net.Listener {
+	a, err := net.ResolveTCPAddr("tcp", address)
+	if err != nil {
+		return nil
+	}
+	candidates := []net.IP{a.IP}
+	if a.IP == nil || a.IP.IsUnspecified() { // one socket has both families, if the machine does
+		candidates = []net.IP{net.IPv6unspecified, net.IPv4zero}
+	}
+	for _, a.IP = range candidates {
+		k := &socket{owner: s, at: bindingOf(a), alone: make(chan struct{})}
+		if k.takeOver() {
+			s.taking.Store(true)
+			k.open, k.cancel = context.WithCancel(context.Background())
+			k.offer()
+			return k
+		}
+	}
+	return nil
+}
+
 // takeOver asks a running proxy for the socket.
 func (k *socket) takeOver() bool {
 	c, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: k.offerPath()})

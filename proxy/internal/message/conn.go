@@ -17,6 +17,8 @@ type Conn struct {
 	Peer netip.AddrPort
 	// TLS is nil unless the proxy terminates TLS.
 	TLS *tls.ConnectionState
+	// Redirected is set if Local is the address that the client dialed before the kernel sent it to the listener.
+	Redirected bool
 	// LogsIn is set once the client has begun a login that belongs to a connection to a backend, as with NTLM.
 	LogsIn atomic.Bool
 

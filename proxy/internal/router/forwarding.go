@@ -73,6 +73,8 @@ func (c *compiler) forwarding(f *forwarding, m *routev3.RouteAction, edits *pb.B
 	}
 	if m.GetIdleTimeout() != nil {
 		f.idle = m.GetIdleTimeout().AsDuration()
+	} else if c.Sidecar {
+		f.idle = 0
 	}
 }
 

@@ -26,6 +26,8 @@ type handler struct {
 	trusted      routing.Networks
 	clientHeader string
 	separate     separateHosts
+	// outbound is set for the calls of a sidecar's own application.
+	outbound bool
 	// fixed, if set, handles all requests instead of the routes.
 	fixed    action
 	trace    filter.Filter
@@ -42,6 +44,7 @@ func (t *Table) Handler(l *pb.BuiltinListener, counts *stats.Listener, finished 
 	s := l.GetSettings()
 	h := &handler{table: t, settings: s, clientHeader: ir.ClientHeaderOf(s), separate: newSeparateHosts(s.GetSeparateHosts()), counts: counts, finished: finished}
 	h.slashes = routing.Slashes{Normalize: s.GetNormalizeSlashes(), Keep: s.GetKeepSlashes()}
+	h.outbound = l.GetOutbound() != nil
 	if h.clientHeader != "" {
 		h.trusted = cidr.Networks(s.GetTrustedNetworks())
 	}
@@ -83,7 +86,8 @@ func (h *handler) Serve(r *message.Request) (res *message.Response) {
 	if responded := h.table.policies.Responded; responded != nil {
 		responded(r, res)
 	}
-	if sign(res); h.altSvc != "" && r.Protocol != "HTTP/3" {
+	h.table.sign(res)
+	if h.altSvc != "" && r.Protocol != "HTTP/3" {
 		res.Header.Set("alt-svc", h.altSvc)
 	}
 	return res
@@ -92,7 +96,7 @@ func (h *handler) Serve(r *message.Request) (res *message.Response) {
 // KeepsHeaderCase implements http1.CaseKeeper.
 func (h *handler) KeepsHeaderCase() bool { return h.settings.GetKeepHeaderCase() }
 
-func sign(res *message.Response) *message.Response {
+func (t *Table) sign(res *message.Response) *message.Response {
 	if res.Signed {
 		return res
 	}
@@ -100,14 +104,20 @@ func sign(res *message.Response) *message.Response {
 		res.Header.Add("date", date())
 	}
 	res.OriginalServer = res.Header.Get("server")
-	res.Header.Set("server", envoyconf.ServerName)
+	if !t.Sidecar {
+		res.Header.Set("server", envoyconf.ServerName)
+	}
 	return res
 }
 
 // route normalizes a request, and returns what is to be done with it.
 func (h *handler) route(r *message.Request) action {
 	r.OriginalAuthority, r.OriginalTarget, r.Listener = r.Authority, r.Target, h.settings.GetName()
-	h.describeClient(r)
+	if h.outbound {
+		describeApplication(r)
+	} else {
+		h.describeClient(r)
+	}
 	switch {
 	case r.Method == http.MethodConnect || r.Target == "*":
 		return actionFunc(noRoute)
@@ -125,7 +135,10 @@ func (h *handler) route(r *message.Request) action {
 		return unusable{*err}
 	}
 	var few [4]*host
-	hosts := h.table.hostsFor(few[:0], r.Authority)
+	hosts, instead := h.table.hostsOf(few[:0], r)
+	if instead != nil {
+		return instead
+	}
 	for n, host := range hosts {
 		if host == nil {
 			return unusable{errNoParent}
@@ -144,7 +157,9 @@ func (h *handler) route(r *message.Request) action {
 // normalize gives a request the host and the target that routes see, and reports whether both are valid.
 // OriginalTarget becomes what a backend receives without a rewrite.
 func (h *handler) normalize(r *message.Request) bool {
-	r.Authority = routing.NormalizeAuthority(r.Authority)
+	if !r.Conn.Redirected { // otherwise the host selects nothing
+		r.Authority = routing.NormalizeAuthority(r.Authority)
+	}
 	r.OriginalAuthority = r.Authority
 	if !routing.ValidAuthority(r.Authority) || !routing.ValidTarget(r.Target) {
 		return false

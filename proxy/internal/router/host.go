@@ -18,6 +18,7 @@ import (
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/stats"
+	"supercluster/xds/ondemand"
 	"supercluster/xds/resources"
 )
 
@@ -43,6 +44,8 @@ type host struct {
 	byStart map[string][]int
 	lengths []int
 	scope   filter.Scope
+	// loading is set if it stands for the hosts that a sidecar has not loaded.
+	loading *ondemand.Loading
 	counts  []*stats.Requests
 	// few holds the entries of a host with one route. Among many hosts, each separate object is a cache miss.
 	few [2]entry
@@ -98,7 +101,7 @@ func (c *compiler) fail(err error) { c.err = cmp.Or(c.err, err) }
 
 // compile returns a host that is safe to serve even after an error.
 func (t *Table) compile(m *routev3.VirtualHost) (h *host, err error) {
-	h = &host{domains: m.GetDomains(), scope: filter.Scope{Host: m.GetName()}}
+	h = &host{domains: m.GetDomains(), scope: filter.Scope{Host: m.GetName()}, loading: ondemand.LoadingOf(m)}
 	h.entries = append(h.few[:0], make([]entry, len(m.GetRoutes()))...)
 	if err := implemented.Check(withoutRoutes(m)); err != nil {
 		h.entries = []entry{{action: unusable{err}}}

@@ -78,9 +78,9 @@ func behind(filters []filter.Filter, a action) action {
 }
 
 // Sign builds a filter that sets the Date and Server headers early, so that the filters before it can change them.
-func Sign(p *pb.BuiltinPolicies, _ *filter.Scope) (f filter.Filter, _ error) {
+func (t *Table) Sign(p *pb.BuiltinPolicies, _ *filter.Scope) (f filter.Filter, _ error) {
 	if p.GetTransform().GetResponse().GetHeaders() != nil {
-		f = func(r *message.Request, next filter.Next) *message.Response { return sign(next(r)) }
+		f = func(r *message.Request, next filter.Next) *message.Response { return t.sign(next(r)) }
 	}
 	return f, nil
 }

@@ -21,6 +21,11 @@ import (
 
 // Table has the virtual hosts of a proxy.
 type Table struct {
+	// Sidecar leaves the Server header alone, and gives requests no idle timeout by default. It must be set before the first host.
+	Sidecar bool
+	// Demand has the hosts that requests have asked for.
+	Demand *Demand
+
 	clusters *upstream.Set
 	stats    *stats.Registry
 	policies Policies
@@ -42,6 +47,7 @@ type Table struct {
 func New(clusters *upstream.Set, registry *stats.Registry) *Table {
 	t := &Table{clusters: clusters, stats: registry, hosts: map[string]*host{}, exact: map[string]*host{}, wildcards: map[string]*host{}}
 	t.untrusted.Store(new(map[string]bool))
+	t.Demand = newDemand()
 	return t
 }
 

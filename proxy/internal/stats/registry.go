@@ -91,3 +91,16 @@ func (r *Registry) sweep() {
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.all, func(_ key, s *series) bool { return s.users.Load() <= 0 })
 }
+
+// Responses returns the number of responses that all listeners have sent.
+func (r *Registry) Responses() (n uint64) {
+	for _, s := range r.list() {
+		if s.kind != listenerKind {
+			continue
+		}
+		for i := range s.classes {
+			n += s.classes[i].Load()
+		}
+	}
+	return n
+}

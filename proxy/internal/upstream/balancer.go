@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"supercluster/proxy/internal/message"
 )
 
 // priorities is the number of priorities that an assignment can have.
@@ -22,6 +24,8 @@ type Choice struct {
 	// TriesPerPriority is the number of attempts after which the tried priorities are skipped; 0 for never. As in
 	// Envoy, it does not apply to consistent hashing.
 	TriesPerPriority int
+	// Client is the connection whose original destination some clusters lead to. It may be nil.
+	Client *message.Conn
 	// Login, if set, gets the first attempt for as long as it receives traffic.
 	Login *Endpoint
 	// Session is set for a TCP session, and Optional for an attempt that must not wait in the queue.
@@ -34,6 +38,8 @@ type Choice struct {
 type balancer struct {
 	levels []level // by priority
 	hashes bool
+	// original is as in config.
+	original bool
 	// sessions finds the endpoints by SessionID. It is built on first use, and nil without consistent hashing.
 	sessions func() map[uint64]*Endpoint
 }
@@ -58,6 +64,9 @@ func (c *Cluster) Pick(choice *Choice) *Endpoint {
 	b := c.currentBalancer()
 	if choice == nil {
 		choice = &Choice{}
+	}
+	if b.original {
+		return c.originalEndpoint(choice.Client)
 	}
 	if choice.Login != nil && len(choice.Tried) == 0 && b.serves(choice.Login) {
 		return choice.Login
@@ -108,7 +117,7 @@ func (c *Cluster) rebuild() *balancer {
 		}
 		tiers[p] = append(tiers[p], e)
 	}
-	b := &balancer{levels: make([]level, len(tiers)), hashes: cfg.hashes()}
+	b := &balancer{levels: make([]level, len(tiers)), hashes: cfg.hashes(), original: cfg.original}
 	for p, tier := range tiers {
 		healthy, counted := census(tier)
 		l := &b.levels[p]

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,7 @@ type Cluster struct {
 	current       assignment               // with host names resolved
 	endpoints     []*Endpoint              // in the order of the assignment
 	departed      map[string]*atomic.Int64 // Endpoint.active of removed addresses that still have requests
+	originals     map[netip.AddrPort]*original
 	ejected       int64
 	reported      time.Duration // the time of the last load report
 	warm, removed bool
@@ -135,6 +137,7 @@ func (c *Cluster) update(cfg *config, wanted *assignment) {
 	former, stale := cmp.Or(c.former, old), wanted != nil && wanted == c.wanted
 	c.wanted, c.warm, c.former = wanted, c.warm && old == cfg, nil
 	c.watchNames(cfg.inline)
+	c.forgetOriginals(func(*original) bool { return true })
 	// A cluster arrives before its endpoints. Those that it replaces must not get requests in plaintext meanwhile.
 	if former != nil && former.transport("").tls != nil && (!c.discovered() || stale && cfg.transport("").tls == nil) {
 		c.former = former
@@ -198,6 +201,7 @@ func (c *Cluster) remove() {
 	defer c.mu.Unlock()
 	c.removed = true
 	c.watchNames(nil)
+	c.forgetOriginals(func(*original) bool { return true })
 	for _, e := range c.endpoints {
 		e.remove()
 	}

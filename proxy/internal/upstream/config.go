@@ -11,6 +11,7 @@ import (
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 
 	"supercluster/proxy/internal/certs"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/resources"
 )
 
@@ -18,6 +19,9 @@ import (
 type config struct {
 	inline *assignment // nil with EDS
 	dns    dnsConfig
+	// original is set if the endpoint is the address that the client dialed. originalPort replaces its port, unless it is 0.
+	original     bool
+	originalPort uint16
 
 	policy       clusterv3.Cluster_LbPolicy
 	byLocality   bool
@@ -63,6 +67,8 @@ func parseCluster(m *clusterv3.Cluster, secrets *certs.Store) (*config, error) {
 
 func (cfg *config) parseDiscovery(m *clusterv3.Cluster) (err error) {
 	switch {
+	case m.GetType() == clusterv3.Cluster_ORIGINAL_DST || m.GetLbPolicy() == clusterv3.Cluster_CLUSTER_PROVIDED:
+		return cfg.parseOriginal(m)
 	case m.GetType() == clusterv3.Cluster_EDS && m.GetLoadAssignment() == nil:
 		return nil
 	case m.GetClusterType() == nil || m.GetEdsClusterConfig() != nil:
@@ -81,7 +87,7 @@ func (cfg *config) parseBalancing(m *clusterv3.Cluster) error {
 		cfg.slowStart = m.GetRoundRobinLbConfig().GetSlowStartConfig().GetSlowStartWindow().AsDuration()
 	case clusterv3.Cluster_LEAST_REQUEST:
 		cfg.slowStart = m.GetLeastRequestLbConfig().GetSlowStartConfig().GetSlowStartWindow().AsDuration()
-	case clusterv3.Cluster_RANDOM, clusterv3.Cluster_RING_HASH, clusterv3.Cluster_MAGLEV:
+	case clusterv3.Cluster_RANDOM, clusterv3.Cluster_RING_HASH, clusterv3.Cluster_MAGLEV, clusterv3.Cluster_CLUSTER_PROVIDED:
 	default:
 		return unsupported("lb_policy %s", cfg.policy)
 	}
@@ -121,6 +127,9 @@ func (cfg *config) parseBounds(m *clusterv3.CircuitBreakers) error {
 }
 
 func (cfg *config) parseSockets(m *clusterv3.Cluster) error {
+	if limit := numberOr(m.GetPerConnectionBufferLimitBytes(), envoyconf.BufferLimit); limit != envoyconf.BufferLimit {
+		return unsupported("a buffer limit of %d bytes", limit)
+	}
 	cfg.connectTimeout = durationOr(m.GetConnectTimeout(), 5*time.Second)
 	cfg.options.private = m.GetConnectionPoolPerDownstreamConnection()
 	if k := m.GetUpstreamConnectionOptions().GetTcpKeepalive(); k != nil {

@@ -28,7 +28,9 @@ var allowed = known.Fields{
 	clusterTypes + "Cluster": "name alt_stat_name type cluster_type eds_cluster_config load_assignment connect_timeout lb_policy " +
 		"common_lb_config round_robin_lb_config least_request_lb_config outlier_detection circuit_breakers upstream_connection_options " +
 		"upstream_bind_config connection_pool_per_downstream_connection typed_extension_protocol_options transport_socket " +
-		"transport_socket_matches health_checks close_connections_on_host_health_failure ignore_health_on_host_removal metadata",
+		"transport_socket_matches health_checks close_connections_on_host_health_failure ignore_health_on_host_removal metadata " +
+		"original_dst_lb_config per_connection_buffer_limit_bytes",
+	clusterTypes + "Cluster.OriginalDstLbConfig": "upstream_port_override",
 	clusterTypes + "OutlierDetection": "split_external_local_origin_errors consecutive_5xx enforcing_consecutive_5xx " +
 		"consecutive_local_origin_failure enforcing_success_rate enforcing_local_origin_success_rate enforcing_failure_percentage " +
 		"failure_percentage_threshold failure_percentage_request_volume failure_percentage_minimum_hosts max_ejection_percent " +

@@ -75,6 +75,14 @@ func (s *Set) Run(ctx context.Context) error {
 	return nil
 }
 
+// Requests returns the number of HTTP attempts in flight.
+func (s *Set) Requests() (n int64) {
+	for _, c := range s.clusters.Range {
+		n += c.(*Cluster).requests.Load()
+	}
+	return n
+}
+
 // Get returns a cluster, or nil if it is missing.
 func (s *Set) Get(name string) *Cluster {
 	found, _ := s.clusters.Load(name)

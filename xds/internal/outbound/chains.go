@@ -70,22 +70,31 @@ func allows(policy addressing.Outbound, a netip.AddrPort) bool {
 	return slices.ContainsFunc(policy.Networks, func(n netip.Prefix) bool { return n.Contains(a.Addr()) })
 }
 
+// forwarding returns the cluster for the connections to a target, and the policies apart from those for clients. chain is
+// set if the target shares one of the chains that always exist.
+func (t *Table) forwarding(to target) (cluster string, policies ir.Forwarding, chain string) {
+	switch p := t.ports[to.cluster]; {
+	case p.parses(to):
+		return "", once, httpChain
+	case to.way == refused || p.closed():
+		return "", once, closedChain
+	case to.way == balanced:
+		return t.clusterName(to), ir.Forwarding{Resilience: p.forwarding.Resilience}, ""
+	case to.way == plaintext && !p.forwarding.Restricted:
+		return t.PassName(), once, plainChain
+	case to.way == plaintext:
+		return t.PassName(), once, ""
+	}
+	return t.clusterName(to), once, ""
+}
+
 // target returns the action for the addresses of a target.
 func (c *chains) target(t *Table, to target) *onMatch {
-	p, name := t.ports[to.cluster], t.clusterName(to)
-	cluster, policies := name, once
-	switch {
-	case p.parses(to):
-		return c.named(httpChain)
-	case to.way == refused || p.closed():
-		return c.named(closedChain)
-	case to.way == balanced:
-		policies = ir.Forwarding{Resilience: p.forwarding.Resilience}
-	case to.way == plaintext && !p.forwarding.Restricted:
-		return c.named(plainChain)
-	case to.way == plaintext:
-		cluster = t.PassName()
+	cluster, policies, chain := t.forwarding(to)
+	if chain != "" {
+		return c.named(chain)
 	}
+	p, name := t.ports[to.cluster], t.clusterName(to)
 	if !p.forwarding.Restricted {
 		return c.forward(name, cluster, policies)
 	}

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/mesh/addressing"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
@@ -33,7 +34,9 @@ var (
 
 // Manager is the filter chain that all HTTP destinations share.
 type Manager struct {
-	chain   *listenerv3.FilterChain
+	chain *listenerv3.FilterChain
+	// builtin takes the place of chain for the built-in proxy.
+	builtin *pb.BuiltinListener
 	missing resources.Features
 	plain   *Manager // see resources.Resource.Plain
 }
@@ -42,6 +45,13 @@ type Manager struct {
 func NewManager(d resources.Dialect, namespace string, o resources.Observed) (*Manager, error) {
 	// A service that needs a PROXY header can appear at any time, which must not replace the chain.
 	o.Source, o.ProxyProtocol = string(ir.RoleSidecar), true
+	if d.Builtin {
+		usual, err := resources.BuiltinSidecarListener(namespace, listen4, o)
+		if err != nil {
+			return nil, err
+		}
+		return builtinManagerOf(namespace, usual)
+	}
 	usual, err := d.Listener(resources.EnvoyListener(ir.RoleSidecar, namespace, listen4, 0, o))
 	if err != nil {
 		return nil, err
@@ -76,7 +86,9 @@ func managerOf(namespace string, usual *resources.Resource) (*Manager, error) {
 }
 
 // Equal reports whether two managers have the same configuration.
-func (m *Manager) Equal(o *Manager) bool { return proto.Equal(m.chain, o.chain) }
+func (m *Manager) Equal(o *Manager) bool {
+	return proto.Equal(m.chain, o.chain) && proto.Equal(m.builtin, o.builtin)
+}
 
 // Common is what the listeners of all callers with a policy share. Caller.Listener completes it.
 type Common struct {
@@ -84,6 +96,7 @@ type Common struct {
 	// packed is the compressed message. Each namespace has its own, which repeats the same type URLs for every service.
 	packed  []byte
 	size    int
+	builtin bool
 	missing resources.Features
 	plain   *Common // see resources.Resource.Plain
 }
@@ -98,9 +111,14 @@ func (a *assembly) common(address *corev3.Address, m *Manager, rest *listenerv3.
 	if a.message, err = (proto.MarshalOptions{Deterministic: true}).MarshalAppend(a.message, rest); err != nil {
 		return nil, err
 	}
+	return a.pack(), nil
+}
+
+// pack returns the encoded message as the common part of listeners.
+func (a *assembly) pack() *Common {
 	a.packed = s2.Encode(a.packed[:cap(a.packed)], a.message)
 	sum := sha256.Sum256(a.message)
-	return &Common{version: binary.BigEndian.Uint64(sum[:]), packed: slices.Clone(a.packed), size: len(a.message)}, nil
+	return &Common{version: binary.BigEndian.Uint64(sum[:]), packed: slices.Clone(a.packed), size: len(a.message)}
 }
 
 // after returns the message behind a prefix.
@@ -167,7 +185,7 @@ func (c Caller) Listener(shared *Common) *resources.Resource {
 	}
 	name, marks := c.ListenerName(), resources.Marks{Security: cmp.Or(shared.plain, shared).version | 1}
 	own := &listenerv3.Listener{Name: name}
-	if c.IPv6 {
+	if c.IPv6 && !shared.builtin {
 		own.AdditionalAddresses = []*listenerv3.AdditionalAddress{{Address: resources.SocketAddress(listen6)}}
 		own.Freebind = wrapperspb.Bool(true) // a host can support IPv6 without having ::1
 	}

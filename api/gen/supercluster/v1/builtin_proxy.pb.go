@@ -54,8 +54,10 @@ type BuiltinListener struct {
 	Policies *BuiltinPolicies `protobuf:"bytes,10,opt,name=policies,proto3" json:"policies,omitempty"`
 	// The entry of `certificates` that is reserved for each server name. Other names never receive it.
 	ReservedCertificates map[string]string `protobuf:"bytes,16,rep,name=reserved_certificates,json=reservedCertificates,proto3" json:"reserved_certificates,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Set if the listener of a sidecar accepts the calls of its own application.
+	Outbound      *BuiltinOutbound `protobuf:"bytes,20,opt,name=outbound,proto3" json:"outbound,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BuiltinListener) Reset() {
@@ -168,6 +170,13 @@ func (x *BuiltinListener) GetPolicies() *BuiltinPolicies {
 func (x *BuiltinListener) GetReservedCertificates() map[string]string {
 	if x != nil {
 		return x.ReservedCertificates
+	}
+	return nil
+}
+
+func (x *BuiltinListener) GetOutbound() *BuiltinOutbound {
+	if x != nil {
+		return x.Outbound
 	}
 	return nil
 }
@@ -482,6 +491,208 @@ func (x *BuiltinShare) GetWeight() uint32 {
 	return 0
 }
 
+// The settings of a listener on which a sidecar accepts the calls of its application.
+type BuiltinOutbound struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, the connections are redirected ones, and their original destination decides where they go.
+	Destinations  *BuiltinDestinations `protobuf:"bytes,1,opt,name=destinations,proto3" json:"destinations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BuiltinOutbound) Reset() {
+	*x = BuiltinOutbound{}
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BuiltinOutbound) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BuiltinOutbound) ProtoMessage() {}
+
+func (x *BuiltinOutbound) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BuiltinOutbound.ProtoReflect.Descriptor instead.
+func (*BuiltinOutbound) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *BuiltinOutbound) GetDestinations() *BuiltinDestinations {
+	if x != nil {
+		return x.Destinations
+	}
+	return nil
+}
+
+// The destinations of a transparent sidecar. The first of `known`, `unreachable` and `passed` that has
+// an address decides. Connections to any other address are closed.
+type BuiltinDestinations struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The addresses of services and instances.
+	Known []*BuiltinDestination `protobuf:"bytes,1,rep,name=known,proto3" json:"known,omitempty"`
+	// The CIDR ranges whose connections are closed.
+	Unreachable []string `protobuf:"bytes,2,rep,name=unreachable,proto3" json:"unreachable,omitempty"`
+	// The addresses whose connections go to `pass`.
+	Passed *BuiltinClients `protobuf:"bytes,3,opt,name=passed,proto3" json:"passed,omitempty"`
+	// Forwards connections unchanged to their original destination.
+	Pass *BuiltinForward `protobuf:"bytes,4,opt,name=pass,proto3" json:"pass,omitempty"`
+	// Whether the listener also accepts connections on `::1`.
+	Ipv6          bool `protobuf:"varint,5,opt,name=ipv6,proto3" json:"ipv6,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BuiltinDestinations) Reset() {
+	*x = BuiltinDestinations{}
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BuiltinDestinations) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BuiltinDestinations) ProtoMessage() {}
+
+func (x *BuiltinDestinations) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BuiltinDestinations.ProtoReflect.Descriptor instead.
+func (*BuiltinDestinations) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BuiltinDestinations) GetKnown() []*BuiltinDestination {
+	if x != nil {
+		return x.Known
+	}
+	return nil
+}
+
+func (x *BuiltinDestinations) GetUnreachable() []string {
+	if x != nil {
+		return x.Unreachable
+	}
+	return nil
+}
+
+func (x *BuiltinDestinations) GetPassed() *BuiltinClients {
+	if x != nil {
+		return x.Passed
+	}
+	return nil
+}
+
+func (x *BuiltinDestinations) GetPass() *BuiltinForward {
+	if x != nil {
+		return x.Pass
+	}
+	return nil
+}
+
+func (x *BuiltinDestinations) GetIpv6() bool {
+	if x != nil {
+		return x.Ipv6
+	}
+	return false
+}
+
+// Addresses whose connections go to the same place. Without `http` and `forward`, they are closed.
+type BuiltinDestination struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, an open connection stays with the destination of this name when its address leaves it.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// IP addresses with ports. Port 0 stands for the ports that no destination has.
+	Addresses []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// Whether the connections carry requests for the virtual host that has the address as a domain.
+	Http bool `protobuf:"varint,3,opt,name=http,proto3" json:"http,omitempty"`
+	// Where other connections go.
+	Forward       *BuiltinForward `protobuf:"bytes,4,opt,name=forward,proto3" json:"forward,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BuiltinDestination) Reset() {
+	*x = BuiltinDestination{}
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BuiltinDestination) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BuiltinDestination) ProtoMessage() {}
+
+func (x *BuiltinDestination) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BuiltinDestination.ProtoReflect.Descriptor instead.
+func (*BuiltinDestination) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *BuiltinDestination) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BuiltinDestination) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *BuiltinDestination) GetHttp() bool {
+	if x != nil {
+		return x.Http
+	}
+	return false
+}
+
+func (x *BuiltinDestination) GetForward() *BuiltinForward {
+	if x != nil {
+		return x.Forward
+	}
+	return nil
+}
+
 // An access log of a listener.
 type BuiltinLog struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -503,7 +714,7 @@ type BuiltinLog struct {
 
 func (x *BuiltinLog) Reset() {
 	*x = BuiltinLog{}
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[5]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -515,7 +726,7 @@ func (x *BuiltinLog) String() string {
 func (*BuiltinLog) ProtoMessage() {}
 
 func (x *BuiltinLog) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[5]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -528,7 +739,7 @@ func (x *BuiltinLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltinLog.ProtoReflect.Descriptor instead.
 func (*BuiltinLog) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BuiltinLog) GetLog() *AccessLog {
@@ -594,7 +805,7 @@ type BuiltinRoute struct {
 
 func (x *BuiltinRoute) Reset() {
 	*x = BuiltinRoute{}
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[6]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +817,7 @@ func (x *BuiltinRoute) String() string {
 func (*BuiltinRoute) ProtoMessage() {}
 
 func (x *BuiltinRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[6]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +830,7 @@ func (x *BuiltinRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltinRoute.ProtoReflect.Descriptor instead.
 func (*BuiltinRoute) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BuiltinRoute) GetHostTemplate() string {
@@ -681,7 +892,7 @@ type BuiltinPolicies struct {
 
 func (x *BuiltinPolicies) Reset() {
 	*x = BuiltinPolicies{}
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[7]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +904,7 @@ func (x *BuiltinPolicies) String() string {
 func (*BuiltinPolicies) ProtoMessage() {}
 
 func (x *BuiltinPolicies) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[7]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +917,7 @@ func (x *BuiltinPolicies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltinPolicies.ProtoReflect.Descriptor instead.
 func (*BuiltinPolicies) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BuiltinPolicies) GetAccess() *BuiltinAccess {
@@ -762,7 +973,7 @@ var File_supercluster_v1_builtin_proxy_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"\n" +
-	"#supercluster/v1/builtin_proxy.proto\x12\x0fsupercluster.v1\x1a\x1egoogle/protobuf/duration.proto\x1a$supercluster/v1/builtin_access.proto\x1a%supercluster/v1/builtin_content.proto\x1a$supercluster/v1/builtin_limits.proto\x1a!supercluster/v1/builtin_waf.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xb9\x06\n" +
+	"#supercluster/v1/builtin_proxy.proto\x12\x0fsupercluster.v1\x1a\x1egoogle/protobuf/duration.proto\x1a$supercluster/v1/builtin_access.proto\x1a%supercluster/v1/builtin_content.proto\x1a$supercluster/v1/builtin_limits.proto\x1a!supercluster/v1/builtin_waf.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xf7\x06\n" +
 	"\x0fBuiltinListener\x12<\n" +
 	"\bsettings\x18\x01 \x01(\v2 .supercluster.v1.GatewayListenerR\bsettings\x12\"\n" +
 	"\fcertificates\x18\x02 \x03(\tR\fcertificates\x129\n" +
@@ -779,7 +990,8 @@ const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"\atracing\x18\t \x01(\v2\x1f.supercluster.v1.BuiltinTracingR\atracing\x12<\n" +
 	"\bpolicies\x18\n" +
 	" \x01(\v2 .supercluster.v1.BuiltinPoliciesR\bpolicies\x12o\n" +
-	"\x15reserved_certificates\x18\x10 \x03(\v2:.supercluster.v1.BuiltinListener.ReservedCertificatesEntryR\x14reservedCertificates\x1a=\n" +
+	"\x15reserved_certificates\x18\x10 \x03(\v2:.supercluster.v1.BuiltinListener.ReservedCertificatesEntryR\x14reservedCertificates\x12<\n" +
+	"\boutbound\x18\x14 \x01(\v2 .supercluster.v1.BuiltinOutboundR\boutbound\x1a=\n" +
 	"\x0fChallengesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aG\n" +
@@ -810,7 +1022,20 @@ const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"\vpassthrough\x18\t \x01(\bR\vpassthrough\"@\n" +
 	"\fBuiltinShare\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
-	"\x06weight\x18\x02 \x01(\rR\x06weight\"\xca\x01\n" +
+	"\x06weight\x18\x02 \x01(\rR\x06weight\"[\n" +
+	"\x0fBuiltinOutbound\x12H\n" +
+	"\fdestinations\x18\x01 \x01(\v2$.supercluster.v1.BuiltinDestinationsR\fdestinations\"\xf4\x01\n" +
+	"\x13BuiltinDestinations\x129\n" +
+	"\x05known\x18\x01 \x03(\v2#.supercluster.v1.BuiltinDestinationR\x05known\x12 \n" +
+	"\vunreachable\x18\x02 \x03(\tR\vunreachable\x127\n" +
+	"\x06passed\x18\x03 \x01(\v2\x1f.supercluster.v1.BuiltinClientsR\x06passed\x123\n" +
+	"\x04pass\x18\x04 \x01(\v2\x1f.supercluster.v1.BuiltinForwardR\x04pass\x12\x12\n" +
+	"\x04ipv6\x18\x05 \x01(\bR\x04ipv6\"\x95\x01\n" +
+	"\x12BuiltinDestination\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x12\n" +
+	"\x04http\x18\x03 \x01(\bR\x04http\x129\n" +
+	"\aforward\x18\x04 \x01(\v2\x1f.supercluster.v1.BuiltinForwardR\aforward\"\xca\x01\n" +
 	"\n" +
 	"BuiltinLog\x12,\n" +
 	"\x03log\x18\x01 \x01(\v2\x1a.supercluster.v1.AccessLogR\x03log\x12\x16\n" +
@@ -849,55 +1074,64 @@ func file_supercluster_v1_builtin_proxy_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_builtin_proxy_proto_rawDescData
 }
 
-var file_supercluster_v1_builtin_proxy_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_supercluster_v1_builtin_proxy_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_supercluster_v1_builtin_proxy_proto_goTypes = []any{
 	(*BuiltinListener)(nil),     // 0: supercluster.v1.BuiltinListener
 	(*BuiltinTracing)(nil),      // 1: supercluster.v1.BuiltinTracing
 	(*BuiltinClients)(nil),      // 2: supercluster.v1.BuiltinClients
 	(*BuiltinForward)(nil),      // 3: supercluster.v1.BuiltinForward
 	(*BuiltinShare)(nil),        // 4: supercluster.v1.BuiltinShare
-	(*BuiltinLog)(nil),          // 5: supercluster.v1.BuiltinLog
-	(*BuiltinRoute)(nil),        // 6: supercluster.v1.BuiltinRoute
-	(*BuiltinPolicies)(nil),     // 7: supercluster.v1.BuiltinPolicies
-	nil,                         // 8: supercluster.v1.BuiltinListener.ChallengesEntry
-	nil,                         // 9: supercluster.v1.BuiltinListener.ReservedCertificatesEntry
-	(*GatewayListener)(nil),     // 10: supercluster.v1.GatewayListener
-	(*durationpb.Duration)(nil), // 11: google.protobuf.Duration
-	(*AccessLog)(nil),           // 12: supercluster.v1.AccessLog
-	(*Rewrite)(nil),             // 13: supercluster.v1.Rewrite
-	(*BuiltinAccess)(nil),       // 14: supercluster.v1.BuiltinAccess
-	(*BuiltinLimits)(nil),       // 15: supercluster.v1.BuiltinLimits
-	(*BuiltinWaf)(nil),          // 16: supercluster.v1.BuiltinWaf
-	(*BuiltinContent)(nil),      // 17: supercluster.v1.BuiltinContent
-	(*Transform)(nil),           // 18: supercluster.v1.Transform
-	(*Fault)(nil),               // 19: supercluster.v1.Fault
+	(*BuiltinOutbound)(nil),     // 5: supercluster.v1.BuiltinOutbound
+	(*BuiltinDestinations)(nil), // 6: supercluster.v1.BuiltinDestinations
+	(*BuiltinDestination)(nil),  // 7: supercluster.v1.BuiltinDestination
+	(*BuiltinLog)(nil),          // 8: supercluster.v1.BuiltinLog
+	(*BuiltinRoute)(nil),        // 9: supercluster.v1.BuiltinRoute
+	(*BuiltinPolicies)(nil),     // 10: supercluster.v1.BuiltinPolicies
+	nil,                         // 11: supercluster.v1.BuiltinListener.ChallengesEntry
+	nil,                         // 12: supercluster.v1.BuiltinListener.ReservedCertificatesEntry
+	(*GatewayListener)(nil),     // 13: supercluster.v1.GatewayListener
+	(*durationpb.Duration)(nil), // 14: google.protobuf.Duration
+	(*AccessLog)(nil),           // 15: supercluster.v1.AccessLog
+	(*Rewrite)(nil),             // 16: supercluster.v1.Rewrite
+	(*BuiltinAccess)(nil),       // 17: supercluster.v1.BuiltinAccess
+	(*BuiltinLimits)(nil),       // 18: supercluster.v1.BuiltinLimits
+	(*BuiltinWaf)(nil),          // 19: supercluster.v1.BuiltinWaf
+	(*BuiltinContent)(nil),      // 20: supercluster.v1.BuiltinContent
+	(*Transform)(nil),           // 21: supercluster.v1.Transform
+	(*Fault)(nil),               // 22: supercluster.v1.Fault
 }
 var file_supercluster_v1_builtin_proxy_proto_depIdxs = []int32{
-	10, // 0: supercluster.v1.BuiltinListener.settings:type_name -> supercluster.v1.GatewayListener
+	13, // 0: supercluster.v1.BuiltinListener.settings:type_name -> supercluster.v1.GatewayListener
 	2,  // 1: supercluster.v1.BuiltinListener.clients:type_name -> supercluster.v1.BuiltinClients
 	3,  // 2: supercluster.v1.BuiltinListener.forwards:type_name -> supercluster.v1.BuiltinForward
-	5,  // 3: supercluster.v1.BuiltinListener.logs:type_name -> supercluster.v1.BuiltinLog
-	8,  // 4: supercluster.v1.BuiltinListener.challenges:type_name -> supercluster.v1.BuiltinListener.ChallengesEntry
+	8,  // 3: supercluster.v1.BuiltinListener.logs:type_name -> supercluster.v1.BuiltinLog
+	11, // 4: supercluster.v1.BuiltinListener.challenges:type_name -> supercluster.v1.BuiltinListener.ChallengesEntry
 	1,  // 5: supercluster.v1.BuiltinListener.tracing:type_name -> supercluster.v1.BuiltinTracing
-	7,  // 6: supercluster.v1.BuiltinListener.policies:type_name -> supercluster.v1.BuiltinPolicies
-	9,  // 7: supercluster.v1.BuiltinListener.reserved_certificates:type_name -> supercluster.v1.BuiltinListener.ReservedCertificatesEntry
-	2,  // 8: supercluster.v1.BuiltinForward.clients:type_name -> supercluster.v1.BuiltinClients
-	11, // 9: supercluster.v1.BuiltinForward.backoff:type_name -> google.protobuf.Duration
-	11, // 10: supercluster.v1.BuiltinForward.idle_timeout:type_name -> google.protobuf.Duration
-	4,  // 11: supercluster.v1.BuiltinForward.shares:type_name -> supercluster.v1.BuiltinShare
-	12, // 12: supercluster.v1.BuiltinLog.log:type_name -> supercluster.v1.AccessLog
-	13, // 13: supercluster.v1.BuiltinRoute.query:type_name -> supercluster.v1.Rewrite
-	14, // 14: supercluster.v1.BuiltinPolicies.access:type_name -> supercluster.v1.BuiltinAccess
-	15, // 15: supercluster.v1.BuiltinPolicies.limits:type_name -> supercluster.v1.BuiltinLimits
-	16, // 16: supercluster.v1.BuiltinPolicies.waf:type_name -> supercluster.v1.BuiltinWaf
-	17, // 17: supercluster.v1.BuiltinPolicies.content:type_name -> supercluster.v1.BuiltinContent
-	18, // 18: supercluster.v1.BuiltinPolicies.transform:type_name -> supercluster.v1.Transform
-	19, // 19: supercluster.v1.BuiltinPolicies.fault:type_name -> supercluster.v1.Fault
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	10, // 6: supercluster.v1.BuiltinListener.policies:type_name -> supercluster.v1.BuiltinPolicies
+	12, // 7: supercluster.v1.BuiltinListener.reserved_certificates:type_name -> supercluster.v1.BuiltinListener.ReservedCertificatesEntry
+	5,  // 8: supercluster.v1.BuiltinListener.outbound:type_name -> supercluster.v1.BuiltinOutbound
+	2,  // 9: supercluster.v1.BuiltinForward.clients:type_name -> supercluster.v1.BuiltinClients
+	14, // 10: supercluster.v1.BuiltinForward.backoff:type_name -> google.protobuf.Duration
+	14, // 11: supercluster.v1.BuiltinForward.idle_timeout:type_name -> google.protobuf.Duration
+	4,  // 12: supercluster.v1.BuiltinForward.shares:type_name -> supercluster.v1.BuiltinShare
+	6,  // 13: supercluster.v1.BuiltinOutbound.destinations:type_name -> supercluster.v1.BuiltinDestinations
+	7,  // 14: supercluster.v1.BuiltinDestinations.known:type_name -> supercluster.v1.BuiltinDestination
+	2,  // 15: supercluster.v1.BuiltinDestinations.passed:type_name -> supercluster.v1.BuiltinClients
+	3,  // 16: supercluster.v1.BuiltinDestinations.pass:type_name -> supercluster.v1.BuiltinForward
+	3,  // 17: supercluster.v1.BuiltinDestination.forward:type_name -> supercluster.v1.BuiltinForward
+	15, // 18: supercluster.v1.BuiltinLog.log:type_name -> supercluster.v1.AccessLog
+	16, // 19: supercluster.v1.BuiltinRoute.query:type_name -> supercluster.v1.Rewrite
+	17, // 20: supercluster.v1.BuiltinPolicies.access:type_name -> supercluster.v1.BuiltinAccess
+	18, // 21: supercluster.v1.BuiltinPolicies.limits:type_name -> supercluster.v1.BuiltinLimits
+	19, // 22: supercluster.v1.BuiltinPolicies.waf:type_name -> supercluster.v1.BuiltinWaf
+	20, // 23: supercluster.v1.BuiltinPolicies.content:type_name -> supercluster.v1.BuiltinContent
+	21, // 24: supercluster.v1.BuiltinPolicies.transform:type_name -> supercluster.v1.Transform
+	22, // 25: supercluster.v1.BuiltinPolicies.fault:type_name -> supercluster.v1.Fault
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_builtin_proxy_proto_init() }
@@ -914,14 +1148,14 @@ func file_supercluster_v1_builtin_proxy_proto_init() {
 	file_supercluster_v1_telemetry_proto_init()
 	file_supercluster_v1_traffic_proto_init()
 	file_supercluster_v1_transform_proto_init()
-	file_supercluster_v1_builtin_proxy_proto_msgTypes[6].OneofWrappers = []any{}
+	file_supercluster_v1_builtin_proxy_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_builtin_proxy_proto_rawDesc), len(file_supercluster_v1_builtin_proxy_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

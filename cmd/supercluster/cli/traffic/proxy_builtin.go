@@ -162,6 +162,7 @@ func (b *builtinRun) serve(ctx context.Context, source proxy.Source) error {
 	if b.envoy.Service != "" {
 		c.Sidecar = proxy.Sidecar{Complete: b.hasPorts, OptionalPort: b.patient}
 	}
+	c.Sidecar.StopsLast, c.Status = b.config.StopsLast, b.status.shared
 	if b.starter != nil {
 		c.Claim = b.claim
 	}

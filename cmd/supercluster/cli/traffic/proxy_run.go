@@ -43,7 +43,8 @@ const proxyRunHelp = `Run Envoy or the built-in load balancer, and drain it on S
 With --engine builtin, this process is the proxy. It can be an edge, a gateway, a sidecar or a mesh gateway. It keeps
 serving while the servers are down, and with --data-dir it can also start without them. A new process with the same ID takes
 over its ports. It applies access and waf policies itself. API keys and passwords require a credential with the roles proxy
-and authenticator, and logins require --secrets. SIGHUP reloads --secrets and --rules.
+and authenticator, and logins require --secrets. SIGHUP reloads --secrets and --rules. To choose the engine of a sidecar,
+see docs/traffic/sidecars.md.
 
 With --server eu=A,us=B, the proxy uses region us while eu is down; see docs/guides/proxy-failover.md.
 

@@ -2,9 +2,11 @@ package traffic
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,8 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/mesh/proxystatus"
+	"supercluster/proxy"
+	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
 
@@ -23,6 +27,8 @@ type statusFlags struct {
 	// These are set by serveStatus, even if there is no port. close can be called repeatedly.
 	server *proxystatus.Server
 	close  func()
+	// shared is set if the built-in proxy passes the port from one process to the next.
+	shared *proxy.StatusPort
 }
 
 func (s *statusFlags) add(f *pflag.FlagSet) {
@@ -68,29 +74,58 @@ func (r *proxyRun) serveStatus(cmd *cobra.Command) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context())) // probes continue during a drain
 	var running sync.WaitGroup
 	r.status.close = func() { cancel(); running.Wait() }
-	serve, err := r.openStatus(ctx)
-	if err != nil && !isSuccessor() {
-		cancel()
-		return nil, err
+	serveOn := func(l net.Listener) error {
+		serve, err := r.prepareStatus(ctx, l)
+		if err == nil {
+			running.Go(serve)
+		}
+		return err
 	}
-	running.Go(func() {
-		for serve == nil && ctx.Err() == nil { // the previous process has the port until this one is ready
-			lifecycle.Sleep(ctx, 20*time.Millisecond)
-			serve, _ = r.openStatus(ctx)
+	l, err := r.listenStatus(ctx)
+	switch passesOn := r.engine.name == engineBuiltin && r.envoy.Role != string(ir.RoleEdge); {
+	case err != nil && isSuccessor():
+		running.Go(func() { r.awaitStatus(ctx, serveOn) })
+	case err != nil && passesOn && errors.Is(err, syscall.EADDRINUSE):
+		r.status.shared = &proxy.StatusPort{Address: r.status.listen, Taken: func(taken net.Listener) error {
+			if taken == nil {
+				return statusError(err)
+			}
+			return serveOn(taken)
+		}}
+	case err != nil:
+		cancel()
+		return nil, statusError(err)
+	default:
+		if passesOn {
+			r.status.shared = &proxy.StatusPort{Address: r.status.listen, Socket: l.(*net.TCPListener)}
 		}
-		if serve != nil {
-			serve()
+		if err := serveOn(l); err != nil {
+			cancel()
+			return nil, err
 		}
-	})
+	}
 	return r.status.close, nil
 }
 
-// openStatus opens the status port, and returns a function that serves it until ctx ends.
-func (r *proxyRun) openStatus(ctx context.Context) (serve func(), err error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", r.status.listen)
-	if err != nil {
-		return nil, fault.Field("--status-listen", "%v", err).WithHint("choose a free port on an address of this machine")
+func (r *proxyRun) listenStatus(ctx context.Context) (net.Listener, error) {
+	return new(net.ListenConfig).Listen(ctx, "tcp", r.status.listen)
+}
+
+func statusError(err error) error {
+	return fault.Field("--status-listen", "%v", err).WithHint("choose a free port on an address of this machine")
+}
+
+// awaitStatus opens the status port in a package upgrade. The previous process has it until this one is ready.
+func (r *proxyRun) awaitStatus(ctx context.Context, serveOn func(net.Listener) error) {
+	for lifecycle.Sleep(ctx, 20*time.Millisecond) {
+		if l, err := r.listenStatus(ctx); err == nil && serveOn(l) == nil {
+			return
+		}
 	}
+}
+
+// prepareStatus returns a function that serves the status port until ctx ends.
+func (r *proxyRun) prepareStatus(ctx context.Context, l net.Listener) (serve func(), err error) {
 	removeSecret, err := r.status.server.AllowDrain(l.Addr().String())
 	if err != nil {
 		_ = l.Close() // nothing was accepted
@@ -101,7 +136,7 @@ func (r *proxyRun) openStatus(ctx context.Context) (serve func(), err error) {
 	}
 	return func() {
 		defer removeSecret()
-		if err := r.status.server.Run(ctx, l); err != nil {
+		if err := r.status.server.Run(ctx, l); err != nil && !errors.Is(err, net.ErrClosed) { // the built-in proxy passes it on
 			r.app.Remark("warning: the status port has closed: %v", err)
 		}
 	}, nil
