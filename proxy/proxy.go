@@ -186,6 +186,8 @@ func newEngine(c Config) (*engine, error) {
 	e.certs.Log = c.Log
 	e.clusters = upstream.NewSet(e.certs, e.stats, c.Log)
 	e.clusters.Failures = failures.New(c.Log)
+	e.clusters.Relays = c.Bootstrap.Role == string(ir.RoleMeshGateway)
+	e.clusters.InMesh = e.clusters.Relays || c.Bootstrap.Role == string(ir.RoleSidecar)
 	e.clusters.RememberAddresses(cmp.Or(c.AddressDir, c.DataDir))
 	e.logs = accesslog.NewSet(e.clusters, c.Log)
 	e.parts = []lifecycle.Part{{Name: "certificates", Run: e.certs.Run}, {Name: "clusters", Run: e.clusters.Run}, {Name: "access logs", Run: e.logs.Run}}
@@ -197,7 +199,7 @@ func newEngine(c Config) (*engine, error) {
 	e.routes, routes.Sidecar = routes, c.Bootstrap.Role == string(ir.RoleSidecar)
 	e.listeners = newListeners(c.Bootstrap.Gateway == "" && c.Bootstrap.Service == "", listener.Config{
 		ID: c.Bootstrap.ID, Certs: e.certs, Clusters: e.clusters, Routes: routes, Stats: e.stats, Logs: e.logs,
-		AllowPaths: c.Bootstrap.AllowPaths, DataDir: c.DataDir, Log: c.Log,
+		AllowPaths: c.Bootstrap.AllowPaths, DataDir: c.DataDir, CallLog: c.Sidecar.CallLog, Log: c.Log,
 	})
 	e.listeners.fromFiles = c.Files != nil
 	e.client, err = config.New(c.Source, config.Targets{Certs: e.certs, Clusters: e.clusters, Routes: routes, Listeners: e.listeners, Stats: e.stats}, c.Log)

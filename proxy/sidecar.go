@@ -17,6 +17,8 @@ import (
 type Sidecar struct {
 	// Complete, if set, reports whether the sidecar has all ports that it needs. inUse is set if another program has one.
 	Complete func(open []Address, inUse bool) bool
+	// CallLog is the file for the calls that it denies or audits. The default is the standard output.
+	CallLog string
 	// OptionalPort lets it start although it cannot open the sidecar port of its instance.
 	OptionalPort bool
 	// StopsLast is set if a stop after Config.Leave means that its application has exited.

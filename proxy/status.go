@@ -244,6 +244,10 @@ func destinationsOf(l *pb.BuiltinListener) string {
 	switch {
 	case l.GetSettings().GetRedirectHttps():
 		return "redirect to HTTPS"
+	case l.GetInbound() != nil:
+		return "the application"
+	case l.GetMeshGateway():
+		return "sidecars"
 	case l.GetRoutes() != "":
 		return "routes"
 	}

@@ -21,6 +21,8 @@ type meshGateway struct {
 	namespaces map[string]bool
 	// names are the published clusters of each service.
 	names map[registry.ServiceKey][]string
+	// clusterOf builds a cluster for the gateway's engine.
+	clusterOf func(serverName string) (*resources.Resource, error)
 
 	// outdated is set when namespaces or permissions have changed, until the stream has looked at them.
 	outdated atomic.Bool
@@ -29,11 +31,16 @@ type meshGateway struct {
 
 // attachMeshGateway returns the audience of a mesh gateway.
 func (p *publisher) attachMeshGateway(c *client) (*audience, error) {
-	listener, err := sidecar.MeshGatewayListener(c.namespace.Namespace, c.listen)
+	listenerOf, clusterOf := sidecar.MeshGatewayListener, sidecar.MeshGatewayCluster
+	if c.dialect.Builtin {
+		listenerOf, clusterOf = sidecar.BuiltinMeshGatewayListener, sidecar.BuiltinMeshGatewayCluster
+	}
+	listener, err := listenerOf(c.namespace.Namespace, c.listen)
 	if err != nil {
 		return nil, err
 	}
 	g := &meshGateway{tenant: c.namespace.Tenant, tables: newTenantResources(envoyClients), names: map[registry.ServiceKey][]string{}}
+	g.clusterOf = clusterOf
 	g.outdated.Store(true)
 	a := &audience{tenant: g.tables, meshGateway: g, release: func() {
 		p.mu.Lock()
@@ -99,7 +106,7 @@ func (p *publisher) forward(g *meshGateway, keys []registry.ServiceKey) {
 		for _, e := range all {
 			names = append(names, e.Name)
 			if !slices.Contains(g.names[k], e.Name) {
-				p.put(&b, resources.Cluster)(sidecar.MeshGatewayCluster(e.Name))
+				p.put(&b, resources.Cluster)(g.clusterOf(e.Name))
 				b.members = append(b.members, membership{resources.Cluster, g.clusters, e.Name, true})
 			}
 			p.put(&b, resources.Endpoint)(resources.EnvoyEndpoints(e))

@@ -14,6 +14,7 @@ import (
 	"supercluster/registry"
 	"supercluster/xds/internal/consumerfeed"
 	"supercluster/xds/resources"
+	"supercluster/xds/sidecar"
 )
 
 type namespaceSet = map[registry.NamespaceKey]bool
@@ -82,7 +83,16 @@ func (c consumerClient) Namespaces() namespaceSet {
 	if s.gateway != nil && !s.gateway.admits(s.client) {
 		return nil
 	}
-	return s.base(resources.VirtualHost).consumerNamespaces()
+	all := s.base(resources.VirtualHost).consumerNamespaces()
+	if own := s.own[resources.Listener]; own != nil {
+		all = maps.Clone(all)
+		for _, e := range own.members {
+			if sidecar.IsInbound(e.name) {
+				sidecar.ConsumerNamespaces(e.served().message, func(in registry.NamespaceKey) { all[in] = true })
+			}
+		}
+	}
+	return all
 }
 
 // warnings names the namespaces whose consumers the proxy needs but may not receive.

@@ -2,7 +2,6 @@ package intention
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -38,6 +37,14 @@ type Condition struct {
 	Parts []Condition
 	// Subject is Path, Method or the name of a header in lower case.
 	Subject, Value string
+	// pattern is Value as a compiled expression, or nil.
+	pattern *regexp.Regexp
+}
+
+// Subjects is a request as conditions see it.
+type Subjects interface {
+	// Lookup returns the value of a subject. Those of a repeated header are joined with commas.
+	Lookup(subject string) (value string, present bool)
 }
 
 // Request holds the values of subjects. Those of a repeated header are joined with commas.
@@ -54,22 +61,44 @@ func compare(subject string, op Op, value string) Condition {
 	return Condition{Op: op, Subject: subject, Value: value}
 }
 
+// Lookup implements Subjects.
+func (q Request) Lookup(subject string) (string, bool) {
+	value, present := q[subject]
+	return value, present
+}
+
 // Holds reports whether a request meets the condition.
-func (c Condition) Holds(q Request) bool {
-	value, present := q[c.Subject]
-	switch c.Op {
-	case All:
-		return !slices.ContainsFunc(c.Parts, func(p Condition) bool { return !p.Holds(q) })
-	case Any, None:
-		return slices.ContainsFunc(c.Parts, func(p Condition) bool { return p.Holds(q) }) == (c.Op == Any)
-	case Equals:
-		return present && value == c.Value
-	case EqualsFold:
-		return present && strings.EqualFold(value, c.Value)
-	case HasPrefix:
-		return present && strings.HasPrefix(value, c.Value)
+func (c Condition) Holds(q Request) bool { return c.holds(q) }
+
+func (c *Condition) holds(q Subjects) bool {
+	if c.Op == All || c.Op == Any || c.Op == None {
+		for n := range c.Parts {
+			if c.Parts[n].holds(q) != (c.Op == All) {
+				return c.Op == Any
+			}
+		}
+		return c.Op != Any
+	}
+	switch value, present := q.Lookup(c.Subject); {
+	case !present:
+		return false
+	case c.Op == Equals:
+		return value == c.Value
+	case c.Op == EqualsFold:
+		return strings.EqualFold(value, c.Value)
+	case c.Op == HasPrefix:
+		return strings.HasPrefix(value, c.Value)
 	default:
-		matches, _ := regexp.MatchString("^(?:"+c.Value+")$", value) // the expression has been validated
-		return present && (matches && utf8.ValidString(value)) == (c.Op == Matches)
+		return (c.matches(value) && utf8.ValidString(value)) == (c.Op == Matches)
 	}
 }
+
+func (c *Condition) matches(value string) bool {
+	if c.pattern != nil {
+		return c.pattern.MatchString(value)
+	}
+	matches, _ := regexp.MatchString(whole(c.Value), value) // the expression has been validated
+	return matches
+}
+
+func whole(expression string) string { return "^(?:" + expression + ")$" }

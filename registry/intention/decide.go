@@ -34,7 +34,10 @@ type Decision struct {
 
 // Decide decides a request by the caller with a SPIFFE ID, which is empty without a certificate. For a
 // connection, call it on the result of ForConnections.
-func (p Policy) Decide(caller string, q Request) Decision {
+func (p Policy) Decide(caller string, q Request) Decision { return p.DecideRequest(caller, q) }
+
+// DecideRequest is Decide for any form of a request.
+func (p Policy) DecideRequest(caller string, q Subjects) Decision {
 	if caller == "" && p.Strict {
 		return Decision{Cause: ByMode}
 	}
@@ -45,7 +48,7 @@ func (p Policy) Decide(caller string, q Request) Decision {
 	var audit *Rule
 	for n := range p.Rules {
 		switch r := &p.Rules[n]; {
-		case stranger && r.Rank == RankEveryone, !r.Has(caller), r.Requests != nil && !r.Requests.Holds(q):
+		case stranger && r.Rank == RankEveryone, !r.Has(caller), r.Requests != nil && !r.Requests.holds(q):
 		case r.Action == Deny:
 			return Decision{Cause: ByRule, Rule: r}
 		case r.Action == Allow:

@@ -175,9 +175,9 @@ func (p Policy) MapRules(change func([]Rule) []Rule) Policy {
 }
 
 // veto returns the deny by which one of the services of a shared port rejects a request, or nil.
-func (p Policy) veto(caller string, q Request) *Rule {
+func (p Policy) veto(caller string, q Subjects) *Rule {
 	for _, veto := range p.Vetoes {
-		at := slices.IndexFunc(veto.Rules, func(r Rule) bool { return r.Has(caller) && (r.Requests == nil || r.Requests.Holds(q)) })
+		at := slices.IndexFunc(veto.Rules, func(r Rule) bool { return r.Has(caller) && (r.Requests == nil || r.Requests.holds(q)) })
 		if at >= 0 && veto.Rules[at].Action == Deny {
 			return &veto.Rules[at]
 		}

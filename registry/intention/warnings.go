@@ -89,7 +89,7 @@ func OtherTenantText(k registry.ServiceKey) string {
 // ReconnectText warns of what happens to the TCP connections of some services when a caller loses access.
 func ReconnectText(services string) string {
 	return "when a caller loses access, all open TCP connections to " + services + " are closed after the sidecars' drain time, " +
-		"because Envoy cannot close those of one caller: allowed callers must reconnect"
+		"because Envoy cannot close those of one caller: allowed callers must reconnect; a built-in sidecar closes only the denied ones"
 }
 
 // AnonymousText warns that a caller can avoid a deny by calling a service without a certificate.

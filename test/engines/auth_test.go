@@ -110,12 +110,14 @@ func (r *registryOf) authenticator(t testing.TB, c auth.Config, consumers ...*pb
 		t.Fatal(err)
 	}
 	t.Cleanup(a.Close)
-	if !onEnvoy(t) {
+	if callers, destinations := builtinSidecars(t); !onEnvoy(t) || callers || destinations {
 		write := sync.OnceFunc(func() { r.Consumers(t, consumers...) }) // their namespaces may not exist yet
 		configureBuiltin(t, func(p *proxy.Config) {
 			write()
 			p.Access, p.Log = proxy.Access{Secrets: c.Secrets, Issuers: c.Issuers, Now: c.Now}, cmp.Or(c.Log, p.Log)
 		})
+	}
+	if !onEnvoy(t) {
 		return a
 	}
 	a.Update(&pb.FollowConsumersResponse{Replace: true, Consumers: consumers})

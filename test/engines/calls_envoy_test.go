@@ -17,6 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
+	"supercluster/proxy"
 	"supercluster/registry"
 	"supercluster/xds/callgraph"
 	"supercluster/xds/resources"
@@ -61,7 +62,7 @@ func awaitGraph(m *meshRig, want map[string]string) {
 func awaitLine(e *envoy, want map[string]string) {
 	e.t.Helper()
 	wait.For(e.t, patience, fmt.Sprint("a log line with ", want), func() bool {
-		for line := range strings.Lines(e.process.Output()) {
+		for line := range strings.Lines(e.output()) {
 			var fields map[string]any
 			matches := json.Unmarshal([]byte(line), &fields) == nil
 			for name, text := range want {
@@ -106,6 +107,7 @@ func TestEnvoy_ServiceGraph(t *testing.T) {
 	envoyBinary(t)
 	t.Parallel()
 	m := newMeshRig(t)
+	configureBuiltin(t, func(c *proxy.Config) { c.ReportInterval = time.Second })
 	hanging, protocols := make(chan struct{}), new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
@@ -199,7 +201,7 @@ func TestEnvoy_ServiceGraph(t *testing.T) {
 	awaitLine(db, map[string]string{"mesh": "audited", "caller": "/service/old", "intention": "watch-db"})
 	awaitLine(db, map[string]string{"mesh": "denied", "caller": "/service/evil", "reason": "stop-db"})
 	awaitLine(db, map[string]string{"mesh": "denied", "intention": "(mtls)"})
-	if log := api.process.Output(); strings.Contains(log, "hunter2") || strings.Contains(log, "/service/web") {
+	if log := api.output(); strings.Contains(log, "hunter2") || strings.Contains(log, "/service/web") {
 		t.Errorf("the log has a query string or an allowed call:\n%s", log)
 	}
 }

@@ -3,6 +3,8 @@ package engines
 import (
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"reflect"
 	"runtime"
 	"runtime/debug"
@@ -171,19 +173,22 @@ func subtestName(test func(*testing.T)) string {
 	return name
 }
 
-func TestBuiltin(t *testing.T) {
+func TestBuiltin(t *testing.T) { runEach(t, onBothEngines) }
+
+// runEach runs some tests as subtests, several at once.
+func runEach(t *testing.T, tests []func(*testing.T)) {
 	var running errgroup.Group
 	running.SetLimit(6) // the tests mostly wait, and t.Parallel would run only one for each core
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		running.SetLimit(2) // with the race detector they are limited by the CPU, and more would make each other miss deadlines
 	}
-	for _, test := range onBothEngines {
+	for _, test := range tests {
 		running.Go(func() error { t.Run(subtestName(test), test); return nil })
 	}
 	_ = running.Wait()
 }
 
-// onEnvoy reports whether the edges and gateways of a test are Envoys. Sidecars always are.
+// onEnvoy reports whether the edges and gateways of a test are Envoys. For sidecars, see builtinSidecars.
 func onEnvoy(t testing.TB) bool { return !strings.HasPrefix(t.Name(), "TestBuiltin") }
 
 // byEngine returns the value for the engine of a test.
@@ -209,6 +214,7 @@ func runBuiltin(t testing.TB, o resources.EnvoyBootstrapOptions) *envoy {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // later cleanups still need the proxy
 	log, reopen := &syncBuffer{}, make(chan struct{}, 1)
 	c := proxy.Config{Source: proxy.Source{Bootstrap: o}, Admin: o.Admin, Reopen: reopen, Log: slog.New(slog.NewTextHandler(log, nil))}
+	c.Sidecar.CallLog, c.Sidecar.OptionalPort = filepath.Join(t.TempDir(), "calls"), true
 	for at, char := range t.Name() + "/" {
 		if edit, ok := builtinEdits.Load(t.Name()[:at]); ok && char == '/' {
 			edit.(func(*proxy.Config))(&c)
@@ -222,6 +228,7 @@ func runBuiltin(t testing.TB, o resources.EnvoyBootstrapOptions) *envoy {
 	})
 	e := clientOf(t, o.Listen)
 	e.stop = func() { cancel(); running.Wait() }
+	e.output = func() string { text, _ := os.ReadFile(c.Sidecar.CallLog); return string(text) }
 	e.reopenLogs = func() error { reopen <- struct{}{}; return nil }
 	t.Cleanup(func() {
 		if e.stop(); t.Failed() {

@@ -29,6 +29,8 @@ type envoy struct {
 
 	stop       func()
 	reopenLogs func() error
+	// output returns what includes the lines that a sidecar logs for calls.
+	output func() string
 }
 
 type syncBuffer = testlog.Buffer
@@ -41,7 +43,7 @@ func runEnvoy(t testing.TB, servers ...string) *envoy {
 
 func runEnvoyWith(t testing.TB, o resources.EnvoyBootstrapOptions, args ...string) *envoy {
 	t.Helper()
-	if !onEnvoy(t) && (o.Role == "" || o.Role == "edge") {
+	if isBuiltin(t, o) {
 		return runBuiltin(t, o)
 	}
 	config, err := resources.EnvoyBootstrap(o)
@@ -56,7 +58,7 @@ func startEnvoy(t testing.TB, listen string, bootstrap []byte, args ...string) *
 	t.Helper()
 	e := clientOf(t, listen)
 	e.process = procs.RunEnvoy(t, envoyBinary(t), bootstrap, args...)
-	e.stop = func() { e.process.Stop() }
+	e.stop, e.output = func() { e.process.Stop() }, e.process.Output
 	e.reopenLogs = func() error { return e.process.Cmd.Process.Signal(syscall.SIGUSR1) }
 	return e
 }

@@ -22,7 +22,7 @@ import (
 	"supercluster/xds/resources"
 )
 
-// meshRig is a server with a workload CA, to which a test connects real Envoys.
+// meshRig is a server with a workload CA, to which a test connects real sidecars.
 type meshRig struct {
 	*running
 	testxds.Mesh
@@ -54,7 +54,7 @@ func withAuthority(ca xds.Authority) func(*xds.Config) {
 	return func(c *xds.Config) { c.Authority = ca }
 }
 
-// sidecar starts an Envoy with the options, completed with an ID and the rig's server. It does not wait.
+// sidecar starts a sidecar with the options, completed with an ID and the rig's server. It does not wait.
 func (m *meshRig) sidecar(o resources.EnvoyBootstrapOptions, args ...string) *envoy {
 	m.t.Helper()
 	o.ID, o.Role = cmp.Or(o.ID, o.Service+"-"+cmp.Or(o.Instance, "caller")), string(ir.RoleSidecar)

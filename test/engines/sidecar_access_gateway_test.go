@@ -35,7 +35,7 @@ func (m *meshRig) rewritingEdge(t *testing.T) *meshCaller {
 }
 
 func TestSidecar_DeniesRewrittenPaths(t *testing.T) {
-	testxds.EachEnvoyVersion(t, func(t *testing.T, _ string) {
+	eachEnvoyVersion(t, func(t *testing.T, _ string) {
 		m := newMeshRig(t)
 		m.serve("db", handler(t, showHeaders))
 		edge := m.rewritingEdge(t)

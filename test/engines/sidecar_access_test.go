@@ -46,7 +46,7 @@ func (c *meshCaller) awaitReply(status int, line string, headers ...string) (bod
 }
 
 func TestSidecar_EnforcesAccessForEveryCaller(t *testing.T) {
-	testxds.EachEnvoyVersion(t, func(t *testing.T, _ string) {
+	eachEnvoyVersion(t, func(t *testing.T, _ string) {
 		m := newMeshRig(t)
 		m.r.AddNamespace(t, 1, "front", 7)
 		db := m.serve("db", handler(t, showHeaders))

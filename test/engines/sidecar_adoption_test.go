@@ -60,8 +60,11 @@ func TestSidecar_FailsOverWhenTheApplicationIsDown(t *testing.T) {
 	m.r.Register(t, "db", other.Port)
 	wait.For(t, patience, "the second instance", func() bool { web.get("db", "/"); return other.Plain.Load() > 0 })
 	ejected := func() bool {
-		body := (&envoy{t: t, listen: admin, client: web.client}).awaitStatus("admin", "/clusters", http.StatusOK)
-		return strings.Contains(body, "failed_outlier_check")
+		client := &envoy{t: t, listen: admin, client: web.client}
+		if builtin, _ := builtinSidecars(t); builtin {
+			return strings.Contains(client.awaitStatus("admin", "/metrics", http.StatusOK), `ejected_endpoints{service="db"} 1`)
+		}
+		return strings.Contains(client.awaitStatus("admin", "/clusters", http.StatusOK), "failed_outlier_check")
 	}
 	sent := int64(0)
 	for range 24 {

@@ -3,7 +3,10 @@
 package engines
 
 import (
+	"bufio"
 	"context"
+	"crypto/tls"
+	"io"
 	"net"
 	"net/http"
 	"testing"
@@ -37,7 +40,7 @@ func TestSidecar_VanishedPeerIsNoticed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: waits for a timeout of 20 s")
 	}
-	if !kernelCapsBackoff() {
+	if builtin, _ := builtinSidecars(t); !builtin && !kernelCapsBackoff() {
 		t.Skip("SKIP: requires Linux 6.15")
 	}
 	t.Parallel()
@@ -79,5 +82,54 @@ func TestSidecar_VanishedPeerIsNoticed(t *testing.T) {
 	}
 	if got := <-overTCP; got != hungUp {
 		t.Errorf("the TCP connection ended with %q", got)
+	}
+	if builtin, _ := builtinSidecars(t); builtin && time.Since(began) > 30*time.Second {
+		t.Errorf("the connections ended after %v", time.Since(began))
+	}
+}
+
+func TestBuiltinSidecars_Vanished(t *testing.T) {
+	runEach(t, []func(*testing.T){TestSidecar_VanishedPeerIsNoticed, testSidecar_VanishedCallerIsNoticed})
+}
+
+// The application of one connection is silent, and that of the other keeps sending.
+func testSidecar_VanishedCallerIsNoticed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: waits for a timeout of 20 s")
+	}
+	t.Parallel()
+	m, l, ended := newMeshRig(t), listenAt(t, "tcp", "127.0.0.1:0"), make(chan struct{}, 100)
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go func() {
+				defer conn.Close()
+				in := bufio.NewReader(conn)
+				kind, _ := in.ReadString('\n')
+				_, err := io.WriteString(conn, kind)
+				for ; kind == "sending\n" && err == nil; time.Sleep(50 * time.Millisecond) {
+					_, err = io.WriteString(conn, kind)
+				}
+				_, _ = io.Copy(io.Discard, in)
+				ended <- struct{}{}
+			}()
+		}
+	}()
+	m.r.Define(t, &pb.Service{Name: "db", Protocol: pb.Protocol_PROTOCOL_TCP})
+	m.SetMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	db, kinds := m.serve("db", portOf(l)), []string{"silent\n", "sending\n"}
+	for _, kind := range kinds {
+		c := m.callerAs(t, db.listen, rigName("web"))
+		if c.dial(); !c.exchange(kind, kind) {
+			t.Fatal("the application did not respond")
+		}
+		vanish(t, c.conn.(*tls.Conn).NetConn())
+	}
+	limit := time.After(30 * time.Second)
+	for range kinds {
+		select {
+		case <-ended:
+		case <-limit:
+			t.Fatal("a connection of a vanished caller is open after 30 s")
+		}
 	}
 }

@@ -60,6 +60,11 @@ func ParseUpstream(field, text, namespace string) (Upstream, error) {
 // of a TCP port has no endpoint: the listener gives the address to the connections that intentions allow.
 // If the port of addr is 0, the cluster leads to the original destination of a redirected connection.
 func InstanceCluster(c ir.Cluster, addr netip.AddrPort) (*Resource, error) {
+	return Dialect{}.InstanceCluster(c, addr)
+}
+
+// InstanceCluster is the function of that name for a dialect. The built-in proxy also has the endpoint of a TCP port.
+func (d Dialect) InstanceCluster(c ir.Cluster, addr netip.AddrPort) (*Resource, error) {
 	r, err := EnvoyCluster(c)
 	if err != nil {
 		return nil, err
@@ -71,7 +76,7 @@ func InstanceCluster(c ir.Cluster, addr netip.AddrPort) (*Resource, error) {
 	a := newAssignment(c.Name)
 	a.put(a.group("", "", 0), plan.Endpoint{Addr: addr}, corev3.HealthStatus_HEALTHY)
 	m.ClusterDiscoveryType, m.LoadAssignment = &clusterv3.Cluster_Type{Type: clusterv3.Cluster_STATIC}, a.message()
-	if c.Protocol == pb.Protocol_PROTOCOL_TCP || addr.Port() == 0 {
+	if c.Protocol == pb.Protocol_PROTOCOL_TCP && !d.Builtin || addr.Port() == 0 {
 		m.ClusterDiscoveryType, m.LoadAssignment = &clusterv3.Cluster_Type{Type: clusterv3.Cluster_ORIGINAL_DST}, nil
 		m.LbPolicy, m.LbConfig, m.LoadBalancingPolicy, m.CommonLbConfig = clusterv3.Cluster_CLUSTER_PROVIDED, nil, nil, nil
 	}

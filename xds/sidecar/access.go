@@ -22,8 +22,8 @@ import (
 	"supercluster/xds/ir"
 )
 
-// byAccessPolicy stands in for the name of an intention when an access policy rejects a connection.
-const byAccessPolicy = "(access-policy)"
+// ByAccessPolicy stands in for the name of an intention when an access policy rejects a connection.
+const ByAccessPolicy = "(access-policy)"
 
 // anyGateway matches the identities of all gateways.
 const anyGateway = "[^;]*/gateway/[^/;]+"
@@ -186,10 +186,7 @@ func (i *Instance) guardChains(chains []*listenerv3.FilterChain, p Port) (all []
 	if !ir.InboundForwarding(i.access).Restricted {
 		return chains, nil
 	}
-	gateways := i.exemptGateways()
-	if ir.InboundForwarding(i.access[1:]).Restricted { // they have not applied those
-		gateways = intention.Callers{}
-	}
+	gateways := i.exemptOnConnections()
 	others := proto.CloneOf(chains[0])
 	others.Filters, err = i.connectionFilters(p, i.Guards.connections().only(gateways))
 	// resources.SplitFilters tells filters apart by their names. New names also end the connections of a former gateway.
@@ -197,8 +194,7 @@ func (i *Instance) guardChains(chains []*listenerv3.FilterChain, p Port) (all []
 	for _, f := range others.GetFilters() {
 		f.Name += suffix
 	}
-	// A connection does not tell the client of a gateway, which the policy of another service may reject.
-	if called, _ := i.splitAccess(); err == nil && !ir.InboundForwarding(called).Same(ir.InboundForwarding(i.access)) {
+	if err == nil && i.rejectsGateways() {
 		chains[0].Filters, err = i.connectionFilters(p, i.Guards.connections().withoutGateways())
 		for _, f := range chains[0].GetFilters() {
 			f.Name += ".no-gateways"
@@ -208,4 +204,19 @@ func (i *Instance) guardChains(chains []*listenerv3.FilterChain, p Port) (all []
 		all = append(all, admitting(chain, i.access)...)
 	}
 	return append(all, others), err
+}
+
+// exemptOnConnections returns the gateways that have applied all access policies of a TCP port.
+func (i *Instance) exemptOnConnections() intention.Callers {
+	if ir.InboundForwarding(i.access[1:]).Restricted {
+		return intention.Callers{}
+	}
+	return i.exemptGateways()
+}
+
+// rejectsGateways reports whether the policy of another service may reject the client of a gateway, which a connection
+// does not tell.
+func (i *Instance) rejectsGateways() bool {
+	called, _ := i.splitAccess()
+	return !ir.InboundForwarding(called).Same(ir.InboundForwarding(i.access))
 }

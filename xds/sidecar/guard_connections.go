@@ -77,7 +77,7 @@ func newConnectionGuard(p intention.Policy) connectionGuard {
 // only returns a guard that also denies all but some callers with a certificate.
 func (g connectionGuard) only(exempt intention.Callers) connectionGuard {
 	rules := denied(g.policy, g.rules)
-	rules.Policies[byAccessPolicy] = except(not(callers(exempt)), nil)
+	rules.Policies[ByAccessPolicy] = except(not(callers(exempt)), nil)
 	confirm, err := resources.NetworkFilter("envoy.filters.network.rbac", &netrbacv3.RBAC{StatPrefix: "inbound", Rules: rules})
 	g.confirm, g.exempt, g.err = confirm, &exempt, errors.Join(g.err, err)
 	return g
@@ -86,7 +86,7 @@ func (g connectionGuard) only(exempt intention.Callers) connectionGuard {
 // withoutGateways returns a guard that also denies all gateways.
 func (g connectionGuard) withoutGateways() connectionGuard {
 	rules := denied(g.policy, g.rules)
-	rules.Policies[byAccessPolicy] = except(named(envoyconf.Pattern(anyGateway)), nil)
+	rules.Policies[ByAccessPolicy] = except(named(envoyconf.Pattern(anyGateway)), nil)
 	confirm, err := resources.NetworkFilter("envoy.filters.network.rbac", &netrbacv3.RBAC{StatPrefix: "inbound", Rules: rules})
 	g.confirm, g.noGateways, g.err = confirm, true, errors.Join(g.err, err)
 	return g
@@ -99,7 +99,7 @@ func exemptSteps(exempt intention.Callers) []*statev3.FilterStateValue {
 		tests = append(tests, "("+strings.Join(some, " || ")+")")
 	}
 	s := steps{key: connectionTarget}
-	s.setIf("!("+strings.Join(tests, " || ")+")", connectionDenied+byAccessPolicy)
+	s.setIf("!("+strings.Join(tests, " || ")+")", connectionDenied+ByAccessPolicy)
 	return s.finish()
 }
 
@@ -112,7 +112,7 @@ func (g connectionGuard) filters(proxy *tcpv3.TcpProxy, to netip.AddrPort, redir
 	}
 	if g.noGateways {
 		s := steps{key: connectionTarget}
-		s.setIf(`connection.mtls && connection.uri_san_peer_certificate.matches("/gateway/[^/]+$")`, connectionDenied+byAccessPolicy)
+		s.setIf(`connection.mtls && connection.uri_san_peer_certificate.matches("/gateway/[^/]+$")`, connectionDenied+ByAccessPolicy)
 		writes = append(writes, s.finish()...)
 	}
 	if redirected {

@@ -1,7 +1,7 @@
-// Package sidecar builds the resources with which an Envoy accepts calls from the mesh, and opens local
+// Package sidecar builds the resources with which a sidecar accepts calls from the mesh, and opens local
 // ports for other services. Like xds/resources, it is pure and its output is deterministic.
 //
-// For HTTP, intentions are part of the route configuration. A change then applies to the next request
+// For HTTP, the intentions of an Envoy are part of the route configuration. A change then applies to the next request
 // on connections that are already open, and drains none of them.
 package sidecar
 
@@ -90,6 +90,9 @@ type Inbound struct {
 
 // Build returns the inbound resources of an instance.
 func Build(i *Instance) (Inbound, error) {
+	if i.Dialect.Builtin {
+		return buildBuiltin(i)
+	}
 	var out Inbound
 	if i.Guards == nil {
 		guarded := *i
@@ -143,16 +146,23 @@ func Build(i *Instance) (Inbound, error) {
 	return out, err
 }
 
-// addPort adds the clusters and the routes of a port.
-func (out *Inbound) addPort(i *Instance, p Port) error {
+func (out *Inbound) addClusters(i *Instance, p Port) error {
 	for _, to := range i.upstreamsOf(p) {
-		cluster, err := resources.InstanceCluster(ir.Cluster{
+		cluster, err := i.Dialect.InstanceCluster(ir.Cluster{
 			Name: i.clusterName(to), Protocol: to.Protocol, TLS: i.TLS, ProxyProtocol: i.ProxyProtocol, Private: i.Private, HTTP: i.HTTP,
 		}, p.Addr)
 		if err != nil {
 			return err
 		}
 		out.Clusters = append(out.Clusters, cluster)
+	}
+	return nil
+}
+
+// addPort adds the clusters and the routes of a port.
+func (out *Inbound) addPort(i *Instance, p Port) error {
+	if err := out.addClusters(i, p); err != nil {
+		return err
 	}
 	if p.Protocol != pb.Protocol_PROTOCOL_TCP {
 		routes, err := i.routes(p)

@@ -75,6 +75,15 @@ func MeshGatewayListener(namespace string, listen netip.AddrPort) (*resources.Re
 // MeshGatewayCluster returns the cluster for a server name. It depends on nothing else, so Envoy never
 // has to replace it.
 func MeshGatewayCluster(serverName string) (*resources.Resource, error) {
+	return meshGatewayCluster(serverName, wrapperspb.UInt32(gatewayBuffer))
+}
+
+// BuiltinMeshGatewayCluster is MeshGatewayCluster for the built-in proxy, whose buffers have a fixed size.
+func BuiltinMeshGatewayCluster(serverName string) (*resources.Resource, error) {
+	return meshGatewayCluster(serverName, nil)
+}
+
+func meshGatewayCluster(serverName string, buffer *wrapperspb.UInt32Value) (*resources.Resource, error) {
 	r, err := resources.EnvoyCluster(ir.Cluster{Name: serverName, Protocol: pb.Protocol_PROTOCOL_TCP})
 	if err != nil {
 		return nil, err
@@ -84,6 +93,6 @@ func MeshGatewayCluster(serverName string) (*resources.Resource, error) {
 		return nil, err
 	}
 	m.AltStatName = "" // a name with dots is not reported, and the caller's proxy counts this traffic already
-	m.ConnectTimeout, m.PerConnectionBufferLimitBytes = durationpb.New(gatewayConnectTimeout), wrapperspb.UInt32(gatewayBuffer)
+	m.ConnectTimeout, m.PerConnectionBufferLimitBytes = durationpb.New(gatewayConnectTimeout), buffer
 	return resources.Encode(resources.Cluster, serverName, &m)
 }

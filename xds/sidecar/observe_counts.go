@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/intention"
 	"supercluster/xds/resources"
 )
 
@@ -110,6 +111,51 @@ func ParseCount(stat string) (Count, bool) {
 		c.Outcome, c.Rule = Audited, fields[fieldAuditRule]
 	}
 	return c, true
+}
+
+// Name is the inverse of ParseCount.
+func (c Count) Name() string {
+	name, value := c.Protocol.String(), c.Caller
+	if c.Open || c.Outcome != Allowed {
+		fields := [fieldCaller + 1]string{fieldCaller: c.Caller}
+		if c.Open {
+			fields[fieldEvent] = "Periodic"
+		}
+		if c.Outcome == Denied {
+			fields[fieldResult], fields[fieldRule] = resultDenied, c.Rule
+		} else if c.Outcome == Audited {
+			fields[fieldAuditResult], fields[fieldAuditRule] = resultDenied, c.Rule
+		}
+		value = strings.Join(fields[:], "|")
+	}
+	if c.Timed {
+		name, value = timedPrefix+name, value+timedSuffix
+	}
+	if c.Failed {
+		name = failedPrefix + name
+	}
+	return countPrefix + "." + name + "." + countTag + "." + value
+}
+
+// CountOf returns the outcome of a decision, and the name of what denied or audited the call.
+func CountOf(d intention.Decision) (_ Outcome, rule string) {
+	name := func(r *intention.Rule) string {
+		if r == nil {
+			return byDefault
+		}
+		return nameOf(*r)
+	}
+	switch {
+	case d.Allowed && !d.Audited:
+		return Allowed, ""
+	case d.Allowed:
+		return Audited, name(d.AuditedBy)
+	case d.Cause == intention.ByMode:
+		return Denied, withoutCertificate
+	case d.Cause == intention.ByTenant:
+		return Denied, ofAnotherTenant
+	}
+	return Denied, name(d.Rule)
 }
 
 // connectionOutcome reads the fields of a TCP connection. Its result is connectionTarget, and its rule is

@@ -53,6 +53,9 @@ func IsRedirected(name string) bool { return strings.Contains(name, "__"+redirec
 // before it selects a filter chain, so the server may speak first.
 func (r *Redirected) Build(policy intention.Policy, dialect resources.Dialect) (Inbound, error) {
 	i := r.instance(policy, dialect)
+	if dialect.Builtin {
+		return r.buildBuiltin(i)
+	}
 	l := resources.TCPListener(i.listenerName(), i.Listen, corev3.TrafficDirection_INBOUND)
 	l.UseOriginalDst = wrapperspb.Bool(true)
 	if r.IPv6 {

@@ -66,7 +66,7 @@ func (t *template) hostFor(s shape, g *Guards) (*resources.Template, string, err
 func (all *Templates) Build(i *Instance) (Inbound, error) {
 	s, regular := i.shape()
 	values := i.values()
-	if !regular || slices.ContainsFunc(values.names, func(v string) bool { return v == "" || !utf8.ValidString(v) }) {
+	if !regular || i.Dialect.Builtin || slices.ContainsFunc(values.names, func(v string) bool { return v == "" || !utf8.ValidString(v) }) {
 		return Build(i)
 	}
 	t, err := all.of(s)

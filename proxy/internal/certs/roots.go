@@ -92,19 +92,18 @@ func (s *Store) VerifyWorkload(chain []*x509.Certificate, roots string, ids []st
 		return errNoCertificate
 	}
 	leaf := chain[0]
-	if len(leaf.URIs) != 1 || leaf.URIs[0].Scheme != "spiffe" || leaf.IsCA || leaf.KeyUsage&(x509.KeyUsageCertSign|x509.KeyUsageCRLSign) != 0 {
+	if !isWorkload(leaf) {
 		return errors.New("the server's certificate is not that of a workload")
 	}
 	id := leaf.URIs[0]
 	if !slices.Contains(ids, id.String()) {
 		return fmt.Errorf("the server's identity %q is not that of the service", id)
 	}
-	secret, _ := s.secrets.Load(roots)
-	all, _ := secret.(domains)
-	if all[id.Host] == nil {
-		return fmt.Errorf("trust domain %q is not trusted", id.Host)
+	pool, err := s.rootsOf(id.Host, roots)
+	if err != nil {
+		return err
 	}
-	return VerifyServer(chain, all[id.Host], "")
+	return VerifyServer(chain, pool, "")
 }
 
 // VerifyNames is VerifyServer for a certificate that must have one of the URIs, or be valid for one of the hosts.

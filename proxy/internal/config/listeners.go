@@ -30,7 +30,11 @@ type listener struct {
 }
 
 func usedBy(l *pb.BuiltinListener) []key {
-	return append(keysOf(resources.Secret, l.GetCertificates()...), keysOf(resources.Route, l.GetRoutes())...)
+	secrets := l.GetCertificates()
+	if l.GetInbound() != nil && len(secrets) > 0 {
+		secrets = append(slices.Clip(secrets), resources.RootsSecret)
+	}
+	return append(keysOf(resources.Secret, secrets...), keysOf(resources.Route, l.GetRoutes())...)
 }
 
 func (s *state) stageListeners(u *update) {
@@ -82,7 +86,11 @@ func (s *state) awaitsDestinations(l *listener) bool {
 	if l.wanted.GetRoutes() != "" && !s.subs[resources.VirtualHost].delivered {
 		return true
 	}
-	return s.clusterUpdate != nil && slices.ContainsFunc(l.wanted.GetForwards(), s.clusterUpdate.warms)
+	if s.clusterUpdate == nil {
+		return false
+	}
+	warms := func(p *pb.BuiltinInboundPort) bool { return s.clusterUpdate.warming[p.GetCluster()] }
+	return slices.ContainsFunc(l.wanted.GetForwards(), s.clusterUpdate.warms) || slices.ContainsFunc(l.wanted.GetInbound().GetPorts(), warms)
 }
 
 // warms reports whether a cluster of a forward entry is still warming.

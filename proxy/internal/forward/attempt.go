@@ -211,6 +211,9 @@ func (a *attempt) Next() ([]byte, error) {
 		a.complete, a.bodyError = errors.Is(err, io.EOF), err
 		a.broken = !a.complete && !errors.Is(err, http2.ErrNoMemory) && (!errors.Is(err, http2.ErrReset) || !overdue(a.call.request))
 	}
+	if a.complete && a.call.request.Conn.IsInbound() {
+		a.call.request.TrailerCode = trailerCode(a.Trailer())
+	}
 	a.noteAcceptance()
 	return piece, err
 }

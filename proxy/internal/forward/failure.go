@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -108,4 +109,10 @@ func outcome(res *message.Response) int {
 		return http.StatusInternalServerError
 	}
 	return runtime.HTTPStatusFromCode(codes.Code(code))
+}
+
+// trailerCode returns the grpc-status in some trailers, or 0 if they have none.
+func trailerCode(h message.Header) uint8 {
+	code, _ := strconv.ParseUint(cmp.Or(h.Get("grpc-status"), "0"), 10, 8)
+	return uint8(code)
 }

@@ -173,7 +173,7 @@ func (x *exchange) serve() {
 		res = handler.Serve(r)
 	}
 	defer res.Close()
-	if c.settings.Load().NoKeepAlive {
+	if res.Leave || c.settings.Load().NoKeepAlive {
 		c.Drain()
 	}
 	if res.Status != message.StatusGone && x.respond(res) != nil {

@@ -1,16 +1,20 @@
 package listener
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"io"
 	"net"
+	"net/netip"
 	"time"
 
 	"supercluster/internal/base/rawio"
 	"supercluster/proxy/internal/httpserver"
+	"supercluster/proxy/internal/inbound"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/parking"
+	"supercluster/proxy/internal/upstream"
 )
 
 var clientKeepalive = net.KeepAliveConfig{Enable: true, Idle: time.Minute, Interval: 10 * time.Second, Count: 6}
@@ -27,6 +31,8 @@ type conn struct {
 	to         *destination // nil unless it is a redirected connection of a sidecar's application
 	start      time.Time
 
+	caller *inbound.Caller // nil unless it leads to a sidecar's application
+
 	transport io.Closer
 	ctx       context.Context // ends when it is closed; for HTTP, only with the port
 	cancel    func()
@@ -38,7 +44,7 @@ func (p *port) track(transport io.Closer) *conn {
 	p.tasks.Add(1)
 	p.mu.Lock()
 	c.settings, c.server, p.conns[c] = p.current.Load().hold(), p.server, nil
-	if c.server == nil || c.settings.mixed || c.settings.destinations != nil {
+	if c.server == nil || c.settings.mixed || c.settings.destinations != nil || c.settings.inbound != nil {
 		c.ctx, c.cancel = context.WithCancel(context.Background())
 	}
 	if raw, ok := transport.(net.Conn); ok && c.server != nil {
@@ -87,12 +93,22 @@ func (c *conn) end() {
 func (p *port) accept(raw net.Conn) {
 	p.awaitRoom() // the limit may have been lowered during Accept
 	defer p.awaitRoom()
+	if p.current.Load().inbound.Redirected() {
+		p.acceptRedirected(raw)
+	} else {
+		p.start(raw, netip.AddrPort{})
+	}
+}
+
+// start serves a connection. original is its original destination, if it was redirected.
+func (p *port) start(raw net.Conn, original netip.AddrPort) {
 	if !p.set.reserve(&p.set.connections, p.current.Load()) {
 		_ = raw.Close()
 		return
 	}
 	p.accepted.Add(1)
 	c := p.track(raw)
+	c.info.Local, c.info.Redirected = original, original.IsValid()
 	c.info.OnClose(p.set.connections.give)
 	go func() {
 		stream, consumed := c.prepare(raw)
@@ -112,9 +128,11 @@ func (p *port) accept(raw net.Conn) {
 func (c *conn) prepare(raw net.Conn) (net.Conn, []byte) {
 	defer survive(c.port.set.config.Log, c.close)
 	l := c.settings
-	c.info.Peer, c.info.Local = addressOf(raw.RemoteAddr()), addressOf(raw.LocalAddr())
+	c.info.Peer, c.info.Local = addressOf(raw.RemoteAddr()), cmp.Or(c.info.Local, addressOf(raw.LocalAddr()))
 	c.info.Remote = c.info.Peer
-	if tcp, ok := raw.(*net.TCPConn); ok {
+	if tcp, ok := raw.(*net.TCPConn); ok && (l.inbound != nil || l.source.GetMeshGateway()) {
+		c.info.OnClose(upstream.WatchPeer(tcp))
+	} else if ok {
 		_ = tcp.SetKeepAliveConfig(clientKeepalive)
 	}
 	_ = raw.SetDeadline(c.start.Add(c.port.set.handshake))
@@ -123,6 +141,9 @@ func (c *conn) prepare(raw net.Conn) (net.Conn, []byte) {
 	}
 	if l.destinations != nil && !c.findDestination(raw) {
 		return nil, nil
+	}
+	if l.inbound != nil {
+		return c.prepareInbound(raw)
 	}
 	stream := c.transport.(net.Conn)
 	var consumed []byte

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,10 +31,14 @@ func (f *forward) choice(client netip.Addr) *upstream.Choice {
 
 // forward connects a client to a backend, which first receives the bytes that were already consumed.
 func (c *conn) forward(client net.Conn, consumed []byte) {
-	f := c.port.current.Load().destinationOf(c)
-	if f == nil {
-		return
+	if c.caller != nil {
+		c.forwardInbound(client, consumed)
+	} else if f := c.port.current.Load().destinationOf(c); f != nil {
+		c.forwardTo(f, client, consumed)
 	}
+}
+
+func (c *conn) forwardTo(f *forward, client net.Conn, consumed []byte) {
 	entry := &accesslog.Connection{Conn: &c.info, ServerName: c.serverName, Start: c.start}
 	defer func() { c.settings.logs.Connection(*entry) }()
 	early := &earlyData{client: client, bytes: consumed}
@@ -71,6 +76,11 @@ func (c *conn) forward(client net.Conn, consumed []byte) {
 func (c *conn) connect(f *forward, entry *accesslog.Connection, early *earlyData) (*upstream.Endpoint, *upstream.Conn) {
 	name, choice := f.shares.random(), f.choice(c.info.Remote.Addr())
 	choice.Client = &c.info
+	if c.settings.source.GetMeshGateway() {
+		if name = strings.ToLower(c.serverName); c.port.set.config.Clusters.Get(name) == nil {
+			return nil, nil // anyone can send any name, so it is not logged
+		}
+	}
 	pause := retry.Backoff{First: f.backoff, Max: 10 * f.backoff}
 	for {
 		cluster := c.port.set.config.Clusters.Get(name)

@@ -32,6 +32,8 @@ type port struct {
 	tasks                sync.WaitGroup // the loop that accepts, and each connection
 	closeTransport       func() error   // set by that loop for QUIC
 	done                 chan struct{}
+	acceptEnded          chan struct{} // closed when the loop that accepts TCP connections has returned
+	sealed               bool          // it takes no more redirected connections; guarded by set.mu
 	room                 chan struct{} // see awaitRoom
 
 	mu     sync.Mutex
@@ -47,7 +49,11 @@ func startPort(s *Set, at binding, k *socket, l *settings) *port {
 	p.configure(l)
 	switch {
 	case at.network != "udp":
-		p.tasks.Go(func() { acceptAll(p.accepting, k, s.config.Log, p.accept) })
+		p.acceptEnded = make(chan struct{})
+		p.tasks.Go(func() {
+			defer close(p.acceptEnded)
+			acceptAll(p.accepting, k, s.config.Log, p.accept)
+		})
 	case l.protocol == protocolUDP:
 		if err := reportDestinations(k.fd.(*net.UDPConn), at.ip.Addr()); err != nil {
 			s.config.Log.Warn("UDP responses may come from another local address", "listener", l.name, "error", err)
@@ -148,7 +154,11 @@ func (p *port) finish(removed bool) {
 		timer := time.AfterFunc(d, p.abort)
 		context.AfterFunc(p.alive, func() { timer.Stop() })
 	}
-	if removed {
+	if p.current.Load().inbound != nil {
+		if p.seal(); removed {
+			abortAfter(inboundDrain)
+		}
+	} else if removed {
 		abortAfter(removalDrain)
 	}
 	if p.current.Load().protocol == protocolUDP {

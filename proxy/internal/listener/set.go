@@ -34,6 +34,8 @@ type Config struct {
 	AllowPaths []string
 	// DataDir is empty if the proxy has no data directory.
 	DataDir string
+	// CallLog is the file for the calls that a sidecar denies or audits. The default is the standard output.
+	CallLog string
 	Log     *slog.Logger
 }
 
@@ -53,6 +55,7 @@ type Set struct {
 	recency                     recency
 	limitWarning                rate.Sometimes
 	tasks                       sync.WaitGroup
+	logCall                     func(line []byte)
 
 	mu        sync.Mutex
 	closed    bool
@@ -70,8 +73,8 @@ func NewSet(c Config) *Set {
 	return &Set{
 		config: c, sockets: NewSockets(c.ID, c.Log), handshake: handshakeTimeout, linger: lingerTime,
 		connections: budget{limit: limit}, sessions: budget{limit: min(limit/2, maxSessions)}, quic: budget{limit: maxSessions},
-		limitWarning: rate.Sometimes{Interval: time.Minute},
-		listeners:    map[string]*settings{}, ports: map[binding]*port{}, draining: map[*port]bool{},
+		limitWarning: rate.Sometimes{Interval: time.Minute}, logCall: c.Logs.Lines(c.CallLog),
+		listeners: map[string]*settings{}, ports: map[binding]*port{}, draining: map[*port]bool{},
 	}
 }
 
@@ -79,7 +82,8 @@ func NewSet(c Config) *Set {
 func (s *Set) Sockets() *Sockets { return s.sockets }
 
 // Put opens or changes a listener. After an error the previous version stays, with two exceptions. A
-// listener with an unknown field is removed, since the field may protect it. A listener whose access log
+// listener with an unknown field, or with a sidecar's policy that cannot be compiled, is removed, since that may
+// protect it. A listener whose access log
 // cannot be opened is served with its previous log, or without that one, until RetryLogs succeeds.
 func (s *Set) Put(name string, l *pb.BuiltinListener) error {
 	s.mu.Lock()
@@ -104,7 +108,13 @@ func (s *Set) put(name string, l *pb.BuiltinListener) error {
 	defer next.hold().release()
 	next.counts = s.config.Stats.Listener(name)
 	s.openLogs(next)
-	if next.http() {
+	if l.GetInbound() != nil {
+		if next.inbound, next.handler, err = s.config.Routes.Inbound(l, next.counts, s.logCall); err != nil {
+			s.forget(name)
+			s.abortPorts(name)
+			return err
+		}
+	} else if next.http() {
 		var finished func(*message.Request, *message.Response)
 		if next.logs != nil {
 			finished = next.logs.Request
@@ -117,9 +127,11 @@ func (s *Set) put(name string, l *pb.BuiltinListener) error {
 	old := s.listeners[name]
 	next.shareDestinations(old)
 	if err := s.openPorts(next); err != nil {
+		next.inbound.Release()
 		return err
 	}
 	if old != nil {
+		old.inbound.Release() // open connections hold their first settings for longer
 		old.release()
 	}
 	s.version++
@@ -202,6 +214,9 @@ func (s *Set) forget(name string) {
 	if l := s.listeners[name]; l != nil {
 		delete(s.listeners, name)
 		s.latest.Delete(name)
+		if !s.closed { // draining requests still need their consumers
+			l.inbound.Release()
+		}
 		l.release()
 	}
 }

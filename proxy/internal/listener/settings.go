@@ -15,6 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/proxy/internal/accesslog"
+	"supercluster/proxy/internal/inbound"
 	"supercluster/proxy/internal/known"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/stats"
@@ -52,6 +53,7 @@ type settings struct {
 	tls      *serverTLS
 	idle     time.Duration // for HTTP
 	handler  message.Handler
+	inbound  *inbound.Ports // nil unless it leads to a sidecar's application
 
 	// destinations is nil unless it accepts the redirected connections of a sidecar's application.
 	destinations *sharedDestinations
@@ -136,6 +138,9 @@ func (s *settings) parseAddress(g *pb.GatewayListener, allowPaths []string) erro
 	if s.protocol != protocolUDP {
 		s.bindings = append(s.bindings, binding{network: "tcp", ip: at})
 	}
+	if s.source.GetInbound().GetIpv6() {
+		s.bindings = append(s.bindings, binding{network: "tcp", ip: netip.AddrPortFrom(netip.IPv6Unspecified(), at.Port())})
+	}
 	if s.protocol == protocolUDP || g.GetHttp3() {
 		s.bindings = append(s.bindings, binding{network: "udp", ip: at})
 	}
@@ -157,6 +162,7 @@ func (s *settings) parseForward(m *pb.BuiltinForward) (*forward, error) {
 func (s *settings) addForward(m *pb.BuiltinForward) error {
 	f, err := s.parseForward(m)
 	s.mixed = s.mixed || f.passthrough
+	f.shares.open = f.shares.open || s.source.GetMeshGateway()
 	if len(m.GetHosts()) == 0 {
 		s.forwards[""] = f
 	}
@@ -203,6 +209,8 @@ func (s *settings) admits(c *conn) bool {
 	switch {
 	case s.protocol != c.settings.protocol, s.proxied != c.settings.proxied, !s.peers.contains(c.info.Peer.Addr()):
 		return false
+	case s.inbound != nil || c.caller != nil:
+		return s.admitsCaller(c)
 	case s.tls != nil && c.info.TLS != nil && !s.tls.admits(c.info.TLS, c.verifiedBy):
 		return false
 	case s.destinations != nil:

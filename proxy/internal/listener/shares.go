@@ -51,3 +51,5 @@ func (s *shares) at(n uint64) string {
 	}
 	return ""
 }
+
+func onlyCluster(name string) shares { return sharesOf(&pb.BuiltinForward{Cluster: name}) }

@@ -26,6 +26,13 @@ var (
 	errHelloRead     = errors.New("the ClientHello has been read")
 )
 
+// cipherSuites are those of TLS 1.2.
+var cipherSuites = []uint16{
+	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+	tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+	tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+}
+
 // serverTLS terminates TLS for one version of a listener. It has its own keys for session tickets, so no
 // session is resumed on another listener or after a change.
 type serverTLS struct {
@@ -55,10 +62,7 @@ func newServerTLS(l *pb.BuiltinListener, store *certs.Store) (*serverTLS, error)
 			t.names = append(t.names, name)
 		}
 	}
-	t.stream = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: t.certificate, CipherSuites: []uint16{
-		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
-		tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
-	}}
+	t.stream = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: t.certificate, CipherSuites: cipherSuites}
 	switch g.GetMinTlsVersion() {
 	case "", "1.2":
 	case "1.3":
@@ -222,11 +226,8 @@ func (t *serverTLS) trusts(state *tls.ConnectionState) bool {
 // readHello returns the server name of a ClientHello, and the bytes that it has consumed. As in Envoy, a
 // client that does not speak TLS has no server name.
 func readHello(c net.Conn) (serverName string, consumed []byte, err error) {
-	r, parsed := &recorder{Conn: c}, false
-	_ = tls.Server(r, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		serverName, parsed = hello.ServerName, true
-		return nil, errHelloRead
-	}}).Handshake()
+	r := &recorder{Conn: c}
+	serverName, parsed := r.readHello()
 	// The backend might understand a hello that Go rejects, and serve a host whose restrictions were not applied.
 	const alertOrHandshake = "\x15\x16"
 	if !parsed && bytes.IndexAny(r.seen.Bytes(), alertOrHandshake) == 0 {
@@ -240,6 +241,14 @@ type recorder struct {
 	net.Conn
 	seen bytes.Buffer
 	err  error
+}
+
+func (r *recorder) readHello() (serverName string, parsed bool) {
+	_ = tls.Server(r, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		serverName, parsed = hello.ServerName, true
+		return nil, errHelloRead
+	}}).Handshake()
+	return serverName, parsed
 }
 
 func (r *recorder) Read(b []byte) (n int, err error) {

@@ -19,6 +19,8 @@ type Conn struct {
 	TLS *tls.ConnectionState
 	// Redirected is set if Local is the address that the client dialed before the kernel sent it to the listener.
 	Redirected bool
+	// Caller is the *inbound.Caller of a connection that leads to a sidecar's application, and otherwise nil.
+	Caller any
 	// LogsIn is set once the client has begun a login that belongs to a connection to a backend, as with NTLM.
 	LogsIn atomic.Bool
 
@@ -50,3 +52,6 @@ func (c *Conn) Closed() {
 		f()
 	}
 }
+
+// IsInbound reports whether the connection leads to a sidecar's application. It is valid on nil.
+func (c *Conn) IsInbound() bool { return c != nil && c.Caller != nil }

@@ -120,6 +120,8 @@ type Facts struct {
 	Attempts          int
 	// Delivered is set for a request without a response of a backend, if one may have received all of it.
 	Delivered bool
+	// TrailerCode is the grpc-status in the trailers of the backend's response, once they have been read.
+	TrailerCode uint8
 	// Failure is Envoy's response flag for what went wrong, such as UF. It is empty if nothing did.
 	Failure string
 	// Cause is nil unless the proxy has responded with status 502, 503 or 504.
@@ -145,6 +147,8 @@ type RouteInfo struct {
 	Unlogged bool
 	// TracePercent, if set, replaces the listener's share of traced requests.
 	TracePercent *float64
+	// Verdict is the *inbound.Verdict of a request to a sidecar's application, and otherwise nil.
+	Verdict any
 	// Counts is nil for a route without statistics.
 	Counts interface {
 		Observe(status int, d time.Duration)
@@ -163,8 +167,8 @@ type Response struct {
 	Body Body
 	// Source, if set, must be closed after the last use of Body.
 	Source io.Closer
-	// Disconnect ends an HTTP/1 connection after the response.
-	Disconnect bool
+	// Disconnect ends an HTTP/1 connection after the response, and Leave drains an HTTP/2 connection.
+	Disconnect, Leave bool
 	// Private is set if the response came over a connection with a login, and must not be given to another client.
 	Private bool
 	// Local is set if the proxy has made the response itself, and Signed once it has set the Date and Server headers.

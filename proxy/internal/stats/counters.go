@@ -52,13 +52,16 @@ func (s *series) observe(status int, d time.Duration) {
 	if s == nil || status < 100 || status > 599 {
 		return
 	}
-	bucket := 0
+	s.classes[status/100-1].Add(1)
+	s.micros.Add(d.Microseconds())
+	s.buckets[bucketOf(d)].Add(1)
+}
+
+func bucketOf(d time.Duration) (bucket int) {
 	for bucket < len(bounds) && d > bounds[bucket] {
 		bucket++
 	}
-	s.classes[status/100-1].Add(1)
-	s.micros.Add(d.Microseconds())
-	s.buckets[bucket].Add(1)
+	return bucket
 }
 
 func (s *series) release() {

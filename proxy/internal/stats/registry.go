@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"supercluster/xds/resources"
+	"supercluster/xds/sidecar"
 )
 
 type kind uint8
@@ -31,8 +32,9 @@ type key struct {
 type Registry struct {
 	level resources.StatsLevel
 
-	mu  sync.Mutex
-	all map[key]*series
+	mu    sync.Mutex
+	all   map[key]*series
+	calls map[sidecar.Count]*Calls
 
 	// reporting guards series.reported.
 	reporting sync.Mutex
@@ -40,7 +42,7 @@ type Registry struct {
 
 // New returns an empty Registry.
 func New(level resources.StatsLevel) *Registry {
-	return &Registry{level: level, all: map[key]*series{}}
+	return &Registry{level: level, all: map[key]*series{}, calls: map[sidecar.Count]*Calls{}}
 }
 
 // Route returns the counters of a route, which all of its hosts share. The caller must release them.

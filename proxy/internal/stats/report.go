@@ -70,6 +70,7 @@ func (r *Registry) Report(now time.Time) []*dto.MetricFamily {
 	for _, c := range changes[:min(len(changes), maxReported)] {
 		out.change(c)
 	}
+	r.reportCalls(&out)
 	return out.families
 }
 
@@ -91,14 +92,18 @@ func (r *report) change(c change) {
 			r.counter(prefix+".upstream_rq_"+class, c.classes[i])
 		}
 	}
+	r.histogram(prefix+".upstream_rq_time", &c.buckets)
+}
+
+func (r *report) histogram(name string, buckets *[len(bounds) + 1]uint64) {
 	var count uint64
 	h := &dto.Histogram{SampleCount: &count}
-	for i, n := range c.buckets {
+	for i, n := range buckets {
 		if count += n; n > 0 && i < len(bounds) {
 			h.Bucket = append(h.Bucket, &dto.Bucket{CumulativeCount: new(count), UpperBound: new(resources.FigureBounds[i])})
 		}
 	}
-	r.add(prefix+".upstream_rq_time", dto.MetricType_HISTOGRAM, &dto.Metric{Histogram: h})
+	r.add(name, dto.MetricType_HISTOGRAM, &dto.Metric{Histogram: h})
 }
 
 func (r *report) counter(name string, n uint64) {

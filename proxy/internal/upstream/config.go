@@ -71,6 +71,10 @@ func (cfg *config) parseDiscovery(m *clusterv3.Cluster) (err error) {
 		return cfg.parseOriginal(m)
 	case m.GetType() == clusterv3.Cluster_EDS && m.GetLoadAssignment() == nil:
 		return nil
+	case m.GetClusterType() == nil && m.GetType() == clusterv3.Cluster_STATIC && m.GetLoadAssignment() != nil &&
+		m.GetEdsClusterConfig() == nil:
+		cfg.inline, err = parseAssignment(m.GetLoadAssignment(), false)
+		return err
 	case m.GetClusterType() == nil || m.GetEdsClusterConfig() != nil:
 		return unsupported("this form of discovery type %s", m.GetType())
 	}

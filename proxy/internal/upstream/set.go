@@ -27,6 +27,7 @@ import (
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/failures"
 	"supercluster/proxy/internal/stats"
+	"supercluster/xds/sidecar"
 )
 
 // Set holds the clusters of a proxy.
@@ -37,6 +38,10 @@ type Set struct {
 	DialAdmin func() (net.Conn, error)
 	// Failures, if set, receives the failures of requests and connections. It must be set before the first cluster.
 	Failures *failures.Log
+	// InMesh gives all connections to other hosts the timeout of WatchPeer. It must be set before the first cluster.
+	InMesh bool
+	// Relays is set for a mesh gateway. It forwards the mutual TLS of its callers, so it adds none to reach the mesh.
+	Relays bool
 	// Withheld, if set, says why some instances of a cluster are not among its endpoints. Each text starts with an address.
 	Withheld func(cluster string) []string
 
@@ -97,6 +102,12 @@ func (s *Set) Put(m *clusterv3.Cluster) error {
 	cfg, err := parseCluster(m, s.secrets)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "cannot use cluster %q", name)
+	}
+	if s.Relays {
+		cfg.transports[meshLabel] = cfg.transports[""]
+	}
+	if s.InMesh && !sidecar.IsInbound(name) {
+		cfg.options.userTimeout = cmp.Or(cfg.options.userTimeout, int(peerTimeout.Milliseconds()))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

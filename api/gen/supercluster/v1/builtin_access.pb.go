@@ -23,6 +23,60 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// An address of a request to a sidecar. If a gateway reports none, the request matches the
+// addresses of every deny rule, and those of no allow rule.
+type BuiltinAccessLevel_Client int32
+
+const (
+	// The client that the listener has found.
+	BuiltinAccessLevel_CLIENT_UNSPECIFIED BuiltinAccessLevel_Client = 0
+	// The client that the calling gateway reports.
+	BuiltinAccessLevel_CLIENT_OF_GATEWAY BuiltinAccessLevel_Client = 1
+	// The request must pass the rules with each of the two.
+	BuiltinAccessLevel_CLIENT_PEER_AND_OF_GATEWAY BuiltinAccessLevel_Client = 2
+)
+
+// Enum value maps for BuiltinAccessLevel_Client.
+var (
+	BuiltinAccessLevel_Client_name = map[int32]string{
+		0: "CLIENT_UNSPECIFIED",
+		1: "CLIENT_OF_GATEWAY",
+		2: "CLIENT_PEER_AND_OF_GATEWAY",
+	}
+	BuiltinAccessLevel_Client_value = map[string]int32{
+		"CLIENT_UNSPECIFIED":         0,
+		"CLIENT_OF_GATEWAY":          1,
+		"CLIENT_PEER_AND_OF_GATEWAY": 2,
+	}
+)
+
+func (x BuiltinAccessLevel_Client) Enum() *BuiltinAccessLevel_Client {
+	p := new(BuiltinAccessLevel_Client)
+	*p = x
+	return p
+}
+
+func (x BuiltinAccessLevel_Client) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (BuiltinAccessLevel_Client) Descriptor() protoreflect.EnumDescriptor {
+	return file_supercluster_v1_builtin_access_proto_enumTypes[0].Descriptor()
+}
+
+func (BuiltinAccessLevel_Client) Type() protoreflect.EnumType {
+	return &file_supercluster_v1_builtin_access_proto_enumTypes[0]
+}
+
+func (x BuiltinAccessLevel_Client) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use BuiltinAccessLevel_Client.Descriptor instead.
+func (BuiltinAccessLevel_Client) EnumDescriptor() ([]byte, []int) {
+	return file_supercluster_v1_builtin_access_proto_rawDescGZIP(), []int{3, 0}
+}
+
 type FollowProxyConsumersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ID of the proxy.
@@ -215,7 +269,9 @@ type BuiltinAccessLevel struct {
 	// The external service, if any.
 	External *BuiltinExternalAuthorization `protobuf:"bytes,11,opt,name=external,proto3" json:"external,omitempty"`
 	// The policy's `TENANT/NAMESPACE`, if it makes the proxy connect to a URL and `credentials` does not have that namespace.
-	Owner         string `protobuf:"bytes,12,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,12,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The address that `clients` in the rules refers to.
+	Client        BuiltinAccessLevel_Client `protobuf:"varint,13,opt,name=client,proto3,enum=supercluster.v1.BuiltinAccessLevel_Client" json:"client,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -332,6 +388,13 @@ func (x *BuiltinAccessLevel) GetOwner() string {
 		return x.Owner
 	}
 	return ""
+}
+
+func (x *BuiltinAccessLevel) GetClient() BuiltinAccessLevel_Client {
+	if x != nil {
+		return x.Client
+	}
+	return BuiltinAccessLevel_CLIENT_UNSPECIFIED
 }
 
 // An access rule. An empty list matches every request.
@@ -607,7 +670,7 @@ const file_supercluster_v1_builtin_access_proto_rawDesc = "" +
 	"namespaces\x18\x02 \x03(\tR\n" +
 	"namespaces\"L\n" +
 	"\rBuiltinAccess\x12;\n" +
-	"\x06levels\x18\x01 \x03(\v2#.supercluster.v1.BuiltinAccessLevelR\x06levels\"\x87\x04\n" +
+	"\x06levels\x18\x01 \x03(\v2#.supercluster.v1.BuiltinAccessLevelR\x06levels\"\xa4\x05\n" +
 	"\x12BuiltinAccessLevel\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\rR\bposition\x12\x16\n" +
 	"\x06remove\x18\x02 \x03(\tR\x06remove\x126\n" +
@@ -624,7 +687,12 @@ const file_supercluster_v1_builtin_access_proto_rawDesc = "" +
 	"\rliteral_paths\x18\n" +
 	" \x01(\bR\fliteralPaths\x12I\n" +
 	"\bexternal\x18\v \x01(\v2-.supercluster.v1.BuiltinExternalAuthorizationR\bexternal\x12\x14\n" +
-	"\x05owner\x18\f \x01(\tR\x05owner\"\xdb\x02\n" +
+	"\x05owner\x18\f \x01(\tR\x05owner\x12B\n" +
+	"\x06client\x18\r \x01(\x0e2*.supercluster.v1.BuiltinAccessLevel.ClientR\x06client\"W\n" +
+	"\x06Client\x12\x16\n" +
+	"\x12CLIENT_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11CLIENT_OF_GATEWAY\x10\x01\x12\x1e\n" +
+	"\x1aCLIENT_PEER_AND_OF_GATEWAY\x10\x02\"\xdb\x02\n" +
 	"\x11BuiltinAccessRule\x12\x18\n" +
 	"\amethods\x18\x01 \x03(\tR\amethods\x12\x14\n" +
 	"\x05paths\x18\x02 \x03(\tR\x05paths\x12\x18\n" +
@@ -657,37 +725,40 @@ func file_supercluster_v1_builtin_access_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_builtin_access_proto_rawDescData
 }
 
+var file_supercluster_v1_builtin_access_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_supercluster_v1_builtin_access_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_supercluster_v1_builtin_access_proto_goTypes = []any{
-	(*FollowProxyConsumersRequest)(nil),  // 0: supercluster.v1.FollowProxyConsumersRequest
-	(*FollowProxyConsumersResponse)(nil), // 1: supercluster.v1.FollowProxyConsumersResponse
-	(*BuiltinAccess)(nil),                // 2: supercluster.v1.BuiltinAccess
-	(*BuiltinAccessLevel)(nil),           // 3: supercluster.v1.BuiltinAccessLevel
-	(*BuiltinAccessRule)(nil),            // 4: supercluster.v1.BuiltinAccessRule
-	(*BuiltinExternalAuthorization)(nil), // 5: supercluster.v1.BuiltinExternalAuthorization
-	(*BuiltinAccessRule_Claim)(nil),      // 6: supercluster.v1.BuiltinAccessRule.Claim
-	(*BuiltinAccessRule_Reading)(nil),    // 7: supercluster.v1.BuiltinAccessRule.Reading
-	(*FollowConsumersResponse)(nil),      // 8: supercluster.v1.FollowConsumersResponse
-	(*AuthCheck)(nil),                    // 9: supercluster.v1.AuthCheck
-	(*ExternalAuthorization)(nil),        // 10: supercluster.v1.ExternalAuthorization
+	(BuiltinAccessLevel_Client)(0),       // 0: supercluster.v1.BuiltinAccessLevel.Client
+	(*FollowProxyConsumersRequest)(nil),  // 1: supercluster.v1.FollowProxyConsumersRequest
+	(*FollowProxyConsumersResponse)(nil), // 2: supercluster.v1.FollowProxyConsumersResponse
+	(*BuiltinAccess)(nil),                // 3: supercluster.v1.BuiltinAccess
+	(*BuiltinAccessLevel)(nil),           // 4: supercluster.v1.BuiltinAccessLevel
+	(*BuiltinAccessRule)(nil),            // 5: supercluster.v1.BuiltinAccessRule
+	(*BuiltinExternalAuthorization)(nil), // 6: supercluster.v1.BuiltinExternalAuthorization
+	(*BuiltinAccessRule_Claim)(nil),      // 7: supercluster.v1.BuiltinAccessRule.Claim
+	(*BuiltinAccessRule_Reading)(nil),    // 8: supercluster.v1.BuiltinAccessRule.Reading
+	(*FollowConsumersResponse)(nil),      // 9: supercluster.v1.FollowConsumersResponse
+	(*AuthCheck)(nil),                    // 10: supercluster.v1.AuthCheck
+	(*ExternalAuthorization)(nil),        // 11: supercluster.v1.ExternalAuthorization
 }
 var file_supercluster_v1_builtin_access_proto_depIdxs = []int32{
-	8,  // 0: supercluster.v1.FollowProxyConsumersResponse.update:type_name -> supercluster.v1.FollowConsumersResponse
-	3,  // 1: supercluster.v1.BuiltinAccess.levels:type_name -> supercluster.v1.BuiltinAccessLevel
-	4,  // 2: supercluster.v1.BuiltinAccessLevel.deny:type_name -> supercluster.v1.BuiltinAccessRule
-	9,  // 3: supercluster.v1.BuiltinAccessLevel.credentials:type_name -> supercluster.v1.AuthCheck
-	4,  // 4: supercluster.v1.BuiltinAccessLevel.allow:type_name -> supercluster.v1.BuiltinAccessRule
-	5,  // 5: supercluster.v1.BuiltinAccessLevel.external:type_name -> supercluster.v1.BuiltinExternalAuthorization
-	6,  // 6: supercluster.v1.BuiltinAccessRule.claims:type_name -> supercluster.v1.BuiltinAccessRule.Claim
-	10, // 7: supercluster.v1.BuiltinExternalAuthorization.settings:type_name -> supercluster.v1.ExternalAuthorization
-	7,  // 8: supercluster.v1.BuiltinAccessRule.Claim.readings:type_name -> supercluster.v1.BuiltinAccessRule.Reading
-	0,  // 9: supercluster.v1.ProxyConsumerService.FollowProxyConsumers:input_type -> supercluster.v1.FollowProxyConsumersRequest
-	1,  // 10: supercluster.v1.ProxyConsumerService.FollowProxyConsumers:output_type -> supercluster.v1.FollowProxyConsumersResponse
-	10, // [10:11] is the sub-list for method output_type
-	9,  // [9:10] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	9,  // 0: supercluster.v1.FollowProxyConsumersResponse.update:type_name -> supercluster.v1.FollowConsumersResponse
+	4,  // 1: supercluster.v1.BuiltinAccess.levels:type_name -> supercluster.v1.BuiltinAccessLevel
+	5,  // 2: supercluster.v1.BuiltinAccessLevel.deny:type_name -> supercluster.v1.BuiltinAccessRule
+	10, // 3: supercluster.v1.BuiltinAccessLevel.credentials:type_name -> supercluster.v1.AuthCheck
+	5,  // 4: supercluster.v1.BuiltinAccessLevel.allow:type_name -> supercluster.v1.BuiltinAccessRule
+	6,  // 5: supercluster.v1.BuiltinAccessLevel.external:type_name -> supercluster.v1.BuiltinExternalAuthorization
+	0,  // 6: supercluster.v1.BuiltinAccessLevel.client:type_name -> supercluster.v1.BuiltinAccessLevel.Client
+	7,  // 7: supercluster.v1.BuiltinAccessRule.claims:type_name -> supercluster.v1.BuiltinAccessRule.Claim
+	11, // 8: supercluster.v1.BuiltinExternalAuthorization.settings:type_name -> supercluster.v1.ExternalAuthorization
+	8,  // 9: supercluster.v1.BuiltinAccessRule.Claim.readings:type_name -> supercluster.v1.BuiltinAccessRule.Reading
+	1,  // 10: supercluster.v1.ProxyConsumerService.FollowProxyConsumers:input_type -> supercluster.v1.FollowProxyConsumersRequest
+	2,  // 11: supercluster.v1.ProxyConsumerService.FollowProxyConsumers:output_type -> supercluster.v1.FollowProxyConsumersResponse
+	11, // [11:12] is the sub-list for method output_type
+	10, // [10:11] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_builtin_access_proto_init() }
@@ -702,13 +773,14 @@ func file_supercluster_v1_builtin_access_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_builtin_access_proto_rawDesc), len(file_supercluster_v1_builtin_access_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_supercluster_v1_builtin_access_proto_goTypes,
 		DependencyIndexes: file_supercluster_v1_builtin_access_proto_depIdxs,
+		EnumInfos:         file_supercluster_v1_builtin_access_proto_enumTypes,
 		MessageInfos:      file_supercluster_v1_builtin_access_proto_msgTypes,
 	}.Build()
 	File_supercluster_v1_builtin_access_proto = out.File

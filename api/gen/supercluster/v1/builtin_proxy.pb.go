@@ -52,6 +52,10 @@ type BuiltinListener struct {
 	Tracing *BuiltinTracing `protobuf:"bytes,9,opt,name=tracing,proto3" json:"tracing,omitempty"`
 	// The policies for the responses of `redirect_https`.
 	Policies *BuiltinPolicies `protobuf:"bytes,10,opt,name=policies,proto3" json:"policies,omitempty"`
+	// If set, the listener accepts calls to the application of a sidecar, and has no `routes` or `forwards`.
+	Inbound *BuiltinInbound `protobuf:"bytes,30,opt,name=inbound,proto3" json:"inbound,omitempty"`
+	// Whether `forwards` lead to the cluster that is named like the server name of a connection.
+	MeshGateway bool `protobuf:"varint,31,opt,name=mesh_gateway,json=meshGateway,proto3" json:"mesh_gateway,omitempty"`
 	// The entry of `certificates` that is reserved for each server name. Other names never receive it.
 	ReservedCertificates map[string]string `protobuf:"bytes,16,rep,name=reserved_certificates,json=reservedCertificates,proto3" json:"reserved_certificates,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Set if the listener of a sidecar accepts the calls of its own application.
@@ -165,6 +169,20 @@ func (x *BuiltinListener) GetPolicies() *BuiltinPolicies {
 		return x.Policies
 	}
 	return nil
+}
+
+func (x *BuiltinListener) GetInbound() *BuiltinInbound {
+	if x != nil {
+		return x.Inbound
+	}
+	return nil
+}
+
+func (x *BuiltinListener) GetMeshGateway() bool {
+	if x != nil {
+		return x.MeshGateway
+	}
+	return false
 }
 
 func (x *BuiltinListener) GetReservedCertificates() map[string]string {
@@ -973,7 +991,7 @@ var File_supercluster_v1_builtin_proxy_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"\n" +
-	"#supercluster/v1/builtin_proxy.proto\x12\x0fsupercluster.v1\x1a\x1egoogle/protobuf/duration.proto\x1a$supercluster/v1/builtin_access.proto\x1a%supercluster/v1/builtin_content.proto\x1a$supercluster/v1/builtin_limits.proto\x1a!supercluster/v1/builtin_waf.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xf7\x06\n" +
+	"#supercluster/v1/builtin_proxy.proto\x12\x0fsupercluster.v1\x1a\x1egoogle/protobuf/duration.proto\x1a$supercluster/v1/builtin_access.proto\x1a%supercluster/v1/builtin_content.proto\x1a%supercluster/v1/builtin_inbound.proto\x1a$supercluster/v1/builtin_limits.proto\x1a!supercluster/v1/builtin_waf.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xd5\a\n" +
 	"\x0fBuiltinListener\x12<\n" +
 	"\bsettings\x18\x01 \x01(\v2 .supercluster.v1.GatewayListenerR\bsettings\x12\"\n" +
 	"\fcertificates\x18\x02 \x03(\tR\fcertificates\x129\n" +
@@ -989,7 +1007,9 @@ const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"challenges\x129\n" +
 	"\atracing\x18\t \x01(\v2\x1f.supercluster.v1.BuiltinTracingR\atracing\x12<\n" +
 	"\bpolicies\x18\n" +
-	" \x01(\v2 .supercluster.v1.BuiltinPoliciesR\bpolicies\x12o\n" +
+	" \x01(\v2 .supercluster.v1.BuiltinPoliciesR\bpolicies\x129\n" +
+	"\ainbound\x18\x1e \x01(\v2\x1f.supercluster.v1.BuiltinInboundR\ainbound\x12!\n" +
+	"\fmesh_gateway\x18\x1f \x01(\bR\vmeshGateway\x12o\n" +
 	"\x15reserved_certificates\x18\x10 \x03(\v2:.supercluster.v1.BuiltinListener.ReservedCertificatesEntryR\x14reservedCertificates\x12<\n" +
 	"\boutbound\x18\x14 \x01(\v2 .supercluster.v1.BuiltinOutboundR\boutbound\x1a=\n" +
 	"\x0fChallengesEntry\x12\x10\n" +
@@ -1090,15 +1110,16 @@ var file_supercluster_v1_builtin_proxy_proto_goTypes = []any{
 	nil,                         // 11: supercluster.v1.BuiltinListener.ChallengesEntry
 	nil,                         // 12: supercluster.v1.BuiltinListener.ReservedCertificatesEntry
 	(*GatewayListener)(nil),     // 13: supercluster.v1.GatewayListener
-	(*durationpb.Duration)(nil), // 14: google.protobuf.Duration
-	(*AccessLog)(nil),           // 15: supercluster.v1.AccessLog
-	(*Rewrite)(nil),             // 16: supercluster.v1.Rewrite
-	(*BuiltinAccess)(nil),       // 17: supercluster.v1.BuiltinAccess
-	(*BuiltinLimits)(nil),       // 18: supercluster.v1.BuiltinLimits
-	(*BuiltinWaf)(nil),          // 19: supercluster.v1.BuiltinWaf
-	(*BuiltinContent)(nil),      // 20: supercluster.v1.BuiltinContent
-	(*Transform)(nil),           // 21: supercluster.v1.Transform
-	(*Fault)(nil),               // 22: supercluster.v1.Fault
+	(*BuiltinInbound)(nil),      // 14: supercluster.v1.BuiltinInbound
+	(*durationpb.Duration)(nil), // 15: google.protobuf.Duration
+	(*AccessLog)(nil),           // 16: supercluster.v1.AccessLog
+	(*Rewrite)(nil),             // 17: supercluster.v1.Rewrite
+	(*BuiltinAccess)(nil),       // 18: supercluster.v1.BuiltinAccess
+	(*BuiltinLimits)(nil),       // 19: supercluster.v1.BuiltinLimits
+	(*BuiltinWaf)(nil),          // 20: supercluster.v1.BuiltinWaf
+	(*BuiltinContent)(nil),      // 21: supercluster.v1.BuiltinContent
+	(*Transform)(nil),           // 22: supercluster.v1.Transform
+	(*Fault)(nil),               // 23: supercluster.v1.Fault
 }
 var file_supercluster_v1_builtin_proxy_proto_depIdxs = []int32{
 	13, // 0: supercluster.v1.BuiltinListener.settings:type_name -> supercluster.v1.GatewayListener
@@ -1108,30 +1129,31 @@ var file_supercluster_v1_builtin_proxy_proto_depIdxs = []int32{
 	11, // 4: supercluster.v1.BuiltinListener.challenges:type_name -> supercluster.v1.BuiltinListener.ChallengesEntry
 	1,  // 5: supercluster.v1.BuiltinListener.tracing:type_name -> supercluster.v1.BuiltinTracing
 	10, // 6: supercluster.v1.BuiltinListener.policies:type_name -> supercluster.v1.BuiltinPolicies
-	12, // 7: supercluster.v1.BuiltinListener.reserved_certificates:type_name -> supercluster.v1.BuiltinListener.ReservedCertificatesEntry
-	5,  // 8: supercluster.v1.BuiltinListener.outbound:type_name -> supercluster.v1.BuiltinOutbound
-	2,  // 9: supercluster.v1.BuiltinForward.clients:type_name -> supercluster.v1.BuiltinClients
-	14, // 10: supercluster.v1.BuiltinForward.backoff:type_name -> google.protobuf.Duration
-	14, // 11: supercluster.v1.BuiltinForward.idle_timeout:type_name -> google.protobuf.Duration
-	4,  // 12: supercluster.v1.BuiltinForward.shares:type_name -> supercluster.v1.BuiltinShare
-	6,  // 13: supercluster.v1.BuiltinOutbound.destinations:type_name -> supercluster.v1.BuiltinDestinations
-	7,  // 14: supercluster.v1.BuiltinDestinations.known:type_name -> supercluster.v1.BuiltinDestination
-	2,  // 15: supercluster.v1.BuiltinDestinations.passed:type_name -> supercluster.v1.BuiltinClients
-	3,  // 16: supercluster.v1.BuiltinDestinations.pass:type_name -> supercluster.v1.BuiltinForward
-	3,  // 17: supercluster.v1.BuiltinDestination.forward:type_name -> supercluster.v1.BuiltinForward
-	15, // 18: supercluster.v1.BuiltinLog.log:type_name -> supercluster.v1.AccessLog
-	16, // 19: supercluster.v1.BuiltinRoute.query:type_name -> supercluster.v1.Rewrite
-	17, // 20: supercluster.v1.BuiltinPolicies.access:type_name -> supercluster.v1.BuiltinAccess
-	18, // 21: supercluster.v1.BuiltinPolicies.limits:type_name -> supercluster.v1.BuiltinLimits
-	19, // 22: supercluster.v1.BuiltinPolicies.waf:type_name -> supercluster.v1.BuiltinWaf
-	20, // 23: supercluster.v1.BuiltinPolicies.content:type_name -> supercluster.v1.BuiltinContent
-	21, // 24: supercluster.v1.BuiltinPolicies.transform:type_name -> supercluster.v1.Transform
-	22, // 25: supercluster.v1.BuiltinPolicies.fault:type_name -> supercluster.v1.Fault
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	14, // 7: supercluster.v1.BuiltinListener.inbound:type_name -> supercluster.v1.BuiltinInbound
+	12, // 8: supercluster.v1.BuiltinListener.reserved_certificates:type_name -> supercluster.v1.BuiltinListener.ReservedCertificatesEntry
+	5,  // 9: supercluster.v1.BuiltinListener.outbound:type_name -> supercluster.v1.BuiltinOutbound
+	2,  // 10: supercluster.v1.BuiltinForward.clients:type_name -> supercluster.v1.BuiltinClients
+	15, // 11: supercluster.v1.BuiltinForward.backoff:type_name -> google.protobuf.Duration
+	15, // 12: supercluster.v1.BuiltinForward.idle_timeout:type_name -> google.protobuf.Duration
+	4,  // 13: supercluster.v1.BuiltinForward.shares:type_name -> supercluster.v1.BuiltinShare
+	6,  // 14: supercluster.v1.BuiltinOutbound.destinations:type_name -> supercluster.v1.BuiltinDestinations
+	7,  // 15: supercluster.v1.BuiltinDestinations.known:type_name -> supercluster.v1.BuiltinDestination
+	2,  // 16: supercluster.v1.BuiltinDestinations.passed:type_name -> supercluster.v1.BuiltinClients
+	3,  // 17: supercluster.v1.BuiltinDestinations.pass:type_name -> supercluster.v1.BuiltinForward
+	3,  // 18: supercluster.v1.BuiltinDestination.forward:type_name -> supercluster.v1.BuiltinForward
+	16, // 19: supercluster.v1.BuiltinLog.log:type_name -> supercluster.v1.AccessLog
+	17, // 20: supercluster.v1.BuiltinRoute.query:type_name -> supercluster.v1.Rewrite
+	18, // 21: supercluster.v1.BuiltinPolicies.access:type_name -> supercluster.v1.BuiltinAccess
+	19, // 22: supercluster.v1.BuiltinPolicies.limits:type_name -> supercluster.v1.BuiltinLimits
+	20, // 23: supercluster.v1.BuiltinPolicies.waf:type_name -> supercluster.v1.BuiltinWaf
+	21, // 24: supercluster.v1.BuiltinPolicies.content:type_name -> supercluster.v1.BuiltinContent
+	22, // 25: supercluster.v1.BuiltinPolicies.transform:type_name -> supercluster.v1.Transform
+	23, // 26: supercluster.v1.BuiltinPolicies.fault:type_name -> supercluster.v1.Fault
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_builtin_proxy_proto_init() }
@@ -1141,6 +1163,7 @@ func file_supercluster_v1_builtin_proxy_proto_init() {
 	}
 	file_supercluster_v1_builtin_access_proto_init()
 	file_supercluster_v1_builtin_content_proto_init()
+	file_supercluster_v1_builtin_inbound_proto_init()
 	file_supercluster_v1_builtin_limits_proto_init()
 	file_supercluster_v1_builtin_waf_proto_init()
 	file_supercluster_v1_gateway_proto_init()

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/proxy/internal/message"
+	"supercluster/xds/ir"
 )
 
 type rule struct {
@@ -33,16 +34,25 @@ func compileRules(messages []*pb.BuiltinAccessRule) (all []rule, _ error) {
 
 // denies reports whether a deny rule matches. An ambiguous path matches every path.
 func (l *level) denies(r *message.Request) bool {
+	client, other := l.clientsOf(r)
+	unknown := l.GetClient() != pb.BuiltinAccessLevel_CLIENT_UNSPECIFIED && !other.IsValid()
 	return slices.ContainsFunc(l.deny, func(x rule) bool {
-		return x.matchesSender(r) && (len(x.GetPaths()) == 0 || x.covers(r.Path) || l.isAmbiguous(r.Path))
+		return oneOf(x.GetMethods(), r.Method) && (x.hasClient(client) || other != client && x.hasClient(other) || unknown) &&
+			(len(x.GetPaths()) == 0 || x.covers(r.Path) || l.isAmbiguous(r.Path))
 	})
 }
 
 // allows reports whether an allow rule matches. An ambiguous path matches no path.
 func (l *level) allows(r *message.Request) bool {
+	client, other := l.clientsOf(r)
+	return l.allowsFrom(r, client) && (other == client || l.allowsFrom(r, other))
+}
+
+func (l *level) allowsFrom(r *message.Request, client netip.Addr) bool {
 	consumer, claims := r.Caller(int(l.GetConsumerFrom())), r.Caller(int(l.GetClaimsFrom())).Claims
 	return slices.ContainsFunc(l.allow, func(x rule) bool {
-		return x.matchesSender(r) && (len(x.GetPaths()) == 0 || x.covers(r.Path) && !l.isAmbiguous(r.Path)) &&
+		return oneOf(x.GetMethods(), r.Method) && x.hasClient(client) &&
+			(len(x.GetPaths()) == 0 || x.covers(r.Path) && !l.isAmbiguous(r.Path)) &&
 			oneOf(x.GetConsumers(), consumer.Consumer) && oneOf(x.GetPlans(), consumer.Plan) && x.matchesClaims(claims)
 	})
 }
@@ -54,10 +64,23 @@ func (l *level) isAmbiguous(path string) bool {
 
 func oneOf(list []string, value string) bool { return len(list) == 0 || slices.Contains(list, value) }
 
-// matchesSender checks the method and the address of the client.
-func (x rule) matchesSender(r *message.Request) bool {
-	client := r.Client.Addr().Unmap().WithZone("")
-	return oneOf(x.GetMethods(), r.Method) && (len(x.clients) == 0 || slices.ContainsFunc(x.clients, func(p netip.Prefix) bool { return p.Contains(client) }))
+// clientsOf returns the addresses with which a request must pass the rules. They are the same unless a gateway reports the
+// second, which is not valid if it reports none.
+func (l *level) clientsOf(r *message.Request) (client, other netip.Addr) {
+	client = r.Client.Addr().Unmap().WithZone("")
+	if l.GetClient() == pb.BuiltinAccessLevel_CLIENT_UNSPECIFIED {
+		return client, client
+	}
+	text, _ := r.Header.Lookup(ir.GatewayClient)
+	other, _ = netip.ParseAddr(text)
+	if other = other.Unmap().WithZone(""); l.GetClient() == pb.BuiltinAccessLevel_CLIENT_OF_GATEWAY {
+		return other, other
+	}
+	return client, other
+}
+
+func (x rule) hasClient(client netip.Addr) bool {
+	return len(x.clients) == 0 || slices.ContainsFunc(x.clients, func(p netip.Prefix) bool { return p.Contains(client) })
 }
 
 func (x rule) covers(path string) bool {
