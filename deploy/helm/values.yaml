@@ -239,7 +239,9 @@ controller:
   priorityClassName: ""
   podAnnotations: {}
   sidecar:
-    # The image must have `envoy` on its PATH.
+    # envoy, or builtin for the proxy in the image of the servers. The pod annotation supercluster.io/engine overrides it.
+    engine: envoy
+    # For the pods whose engine is envoy. The image must have `envoy` on its PATH.
     image: envoyproxy/envoy:v1.40.0
     resources:
       requests: {cpu: 50m, memory: 96Mi}

@@ -160,6 +160,13 @@ class Image(unittest.TestCase):
             self.assertEqual(value == "gatewayAPI", "httproutes/status" in resources, value)
             self.assertEqual(value == "ingress", ("IngressClass", "supercluster") in objects, value)
 
+    def test_chart_selects_the_engine_of_sidecars(self):
+        # null is what an upgrade with --reuse-values has.
+        for value, want in ("envoy", []), ("null", []), ("builtin", ["--sidecar-engine=builtin"]):
+            objects = render(folder(), f"controller.enabled=true,controller.sidecar.engine={value}")
+            args = objects["Deployment", "sc-controller"]["spec"]["template"]["spec"]["containers"][0]["args"]
+            self.assertEqual(want, [a for a in args if "engine" in a], value)
+
     def test_chart_keeps_the_ingress_class(self):
         kept = render(folder(), "controller.enabled=true,controller.ingress=true")["IngressClass", "supercluster"]
         self.assertEqual("keep", kept["metadata"]["annotations"]["helm.sh/resource-policy"])
@@ -194,6 +201,7 @@ class Image(unittest.TestCase):
             "tlsSecret=t,certificates.issuerRef.name=ca": "cannot be used with tlsSecret",
             "certificates.issuerRef.kind=Issuer": "issuerRef.name is required",
             "controller.gatewayAPI=true": "requires controller.enabled",
+            "controller.enabled=true,controller.sidecar.engine=nginx": "must be one of",
             "federation.service.enabled=true,tlsSecret=t": "requires federation.identitySecret",
             "federation.hostGroup=true,tlsSecret=t": "requires federation.identitySecret",
             "federation.service.enabled=true": "requires federation.domain",

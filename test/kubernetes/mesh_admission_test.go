@@ -18,6 +18,7 @@ func invalidPods(m *mesh) {
 	for want, w := range map[string]workload{
 		"supercluster.io/exclude-inbound-ports": {name: "invalid-value", annotations: "supercluster.io/exclude-inbound-ports: http"},
 		"supercluster.io/inject":                {name: "invalid-opt-out", annotations: `supercluster.io/inject: "no"`},
+		"supercluster.io/engine":                {name: "invalid-engine", annotations: "supercluster.io/engine: nginx"},
 		"unknown annotation":                    {name: "misspelled", annotations: "supercluster.io/servise: web"},
 		"hostNetwork":                           {name: "host-network", spec: "hostNetwork: true"},
 		"app has the user ID 1337":              {name: "pod-user", spec: "securityContext: {runAsUser: 1337}"},

@@ -26,11 +26,12 @@ func ordinary(name, script, ports string) workload {
 }
 
 // Unchanged workloads join a strict namespace. The subtests share one installation, and each can run alone.
-func TestOrdinaryWorkloads(t *testing.T) {
-	m := newMesh(t)
+func TestOrdinaryWorkloads(t *testing.T) { withEachEngine(t, testOrdinaryWorkloads) }
+
+func testOrdinaryWorkloads(m *mesh) {
 	outsider := ordinary("outsider", "", "")
 	outsider.annotations = optOut
-	m.run(ordinary("web", serveCaller, httpPort), ordinary("cart", serveCaller, httpPort), outsider)
+	m.run(ordinary("web", serveCaller, httpPort), m.caller(ordinary("cart", serveCaller, httpPort)), outsider)
 
 	m.test("SharedAccount", sharedAccount)
 	m.test("WorkerWithoutService", workerWithoutService)
@@ -119,7 +120,7 @@ func primaryOfStatefulSet(m *mesh) {
 
 func otherNamespace(m *mesh) {
 	front := &mesh{rig: m.newNamespace("front", injectLabel), region: m.region}
-	front.run(ordinary("client", "", ""))
+	front.run(m.caller(ordinary("client", "", "")))
 	for _, host := range []string{"web.apps", m.address("web") + ":8080"} {
 		front.succeeds("client", fetch(host+"/cgi-bin/env"), "/ns/front/service/default")
 	}

@@ -54,8 +54,9 @@ func inboundDelivery(m *mesh) {
 // The cluster has no IPv6, so the pod gets a route that leads nowhere. Only a redirected connection can succeed.
 func rulesRepeatAndCoverIPv6(m *mesh) {
 	const admin = "securityContext: {runAsUser: 0, capabilities: {add: [NET_ADMIN]}}"
-	m.run(workload{name: "twice", spec: fmt.Sprintf("initContainers: [{name: again, image: %q, args: %s, volumeMounts: [{name: bin, mountPath: %s}], %s}, %s], %s",
-		image, m.get("pod/client", "{.spec.initContainers[0].args}"), m.get("pod/client", "{.spec.initContainers[0].volumeMounts[0].mountPath}"), admin,
+	const again = "{name: again, image: %q, args: %s, volumeMounts: [{name: bin, mountPath: /supercluster/bin}], %s}"
+	m.run(workload{name: "twice", spec: fmt.Sprintf("initContainers: ["+again+", %s], %s",
+		image, m.get("pod/client", "{.spec.initContainers[0].args}"), admin,
 		container("route", busyboxImage, "ip -6 address add 2001:db8::1/64 dev eth0; ip -6 route add fc00::/7 dev eth0", admin),
 		"volumes: [{name: bin, emptyDir: {}}]")})
 	m.succeeds("twice", fetch("web"), "web")

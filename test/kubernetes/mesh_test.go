@@ -12,9 +12,8 @@ const (
 	readGreeting = "timeout 20 nc greeter 23 -e sh -c 'grep -m1 -o greeter >&3' 3>&1"
 )
 
-// residents run throughout TestMesh, together with two members of etcd.
+// residents run throughout TestMesh, together with the client and two members of etcd.
 var residents = []workload{
-	{name: "client", spec: "automountServiceAccountToken: false"},
 	{name: "outsider", annotations: optOut, script: "redis-server --port 443 --protected-mode no"},
 	{name: "redis", ports: "{port: 6379}", script: "redis-server --protected-mode no"},
 	{name: "greeter", ports: "{port: 23, targetPort: 2323}", script: "telnetd -F -p 2323 -f /etc/hostname -l /bin/cat"},
@@ -40,17 +39,29 @@ exec etcd --name $HOSTNAME --data-dir /tmp/etcd --listen-client-urls http://0.0.
 		members.pair("StatefulSet", "serviceName: peers, podManagementPolicy: Parallel")
 }
 
-// The subtests share one installation, and each can run alone.
-func TestMesh(t *testing.T) {
-	m := newMesh(t)
-	m.apply(etcdMembers())
-	m.run(residents...)
+func TestMesh(t *testing.T) { withEachEngine(t, testMesh) }
 
+// The subtests share one installation, and each can run alone.
+func testMesh(m *mesh) {
+	m.apply(etcdMembers())
+	m.run(append([]workload{m.caller(workload{name: "client", spec: "automountServiceAccountToken: false"})}, residents...)...)
+
+	m.test("Engine", engineOfPods)
 	m.test("HTTP", call{"web", fetch("web"), "web", "403 Forbidden"}.test)
 	m.test("GRPC", call{"etcd", etcdctl + "etcd:2379 put key value", "OK", "PermissionDenied"}.test)
 	m.test("Redis", call{"redis", "redis-cli -h redis ping", "PONG", "Error"}.test)
-	m.test("OutboundDeny", outboundDeny)
+	m.test("Trap6_HeadlessService", headlessService)
+	m.test("Trap7_ServerSpeaksFirst", call{"greeter", readGreeting, "greeter", ""}.test)
+	m.test("Trap8_PortIsNotCaptured", portIsNotCaptured)
+	m.test("Trap9_InboundDelivery", inboundDelivery)
+	m.test("PodInTwoServices", podInTwoServices)
+	m.test("ServiceWithoutSelector", serviceWithoutSelector)
+	m.test("RecreatedService", recreatedService)
+	if m.mixed() {
+		return // the others do not depend on the client's engine
+	}
 
+	m.test("OutboundDeny", outboundDeny)
 	m.test("Trap1_ProxyStartsFirst", proxyStartsFirst)
 	m.test("Trap2_ProxyStopsLast", proxyStopsLast)
 	m.test("Trap3_JobCompletes", jobCompletes)
@@ -58,22 +69,15 @@ func TestMesh(t *testing.T) {
 	m.test("Trap4_StartupAndLivenessProbes", startupAndLivenessProbes)
 	m.test("Trap4_ProbesOfLaterContainers", probesOfLaterContainers)
 	m.test("Trap5_ControllerIsDown", controllerIsDown)
-	m.test("Trap6_HeadlessService", headlessService)
-	m.test("Trap7_ServerSpeaksFirst", call{"greeter", readGreeting, "greeter", ""}.test)
-	m.test("Trap8_PortIsNotCaptured", portIsNotCaptured)
-	m.test("Trap9_InboundDelivery", inboundDelivery)
 	m.test("Trap10_RulesRepeatAndCoverIPv6", rulesRepeatAndCoverIPv6)
 	m.test("Trap10_WithoutNetAdmin", withoutNetAdmin)
 
 	m.test("InvalidPods", invalidPods)
 	m.test("PodInNoService", func(m *mesh) { m.awaitEvent("client", "NoService", "client") })
-	m.test("PodInTwoServices", podInTwoServices)
-	m.test("ServiceWithoutSelector", serviceWithoutSelector)
 	m.test("LateClaimedService", lateClaimedService)
 	m.test("IdentityRequiresBinding", identityRequiresBinding)
 
 	m.test("ReplacedPod", replacedPod)
-	m.test("RecreatedService", recreatedService)
 	m.test("CrashedSidecar", crashedSidecar)
 	m.test("RollingRestarts", rollingRestarts)
 }

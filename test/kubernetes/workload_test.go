@@ -133,13 +133,17 @@ func fetch(host string) string { return "timeout 30 wget -qO- http://" + host }
 // mesh is a namespace with injection and strict mutual TLS.
 type mesh struct {
 	*rig
+	engines
 	region *release
 }
 
-func newMesh(t *testing.T) *mesh {
-	region := newRig(t, "mesh").install("sc", "--set", "controller.enabled=true,controller.sidecar.image="+envoyImage+","+smallController)
+func newMesh(t *testing.T) *mesh { return newMeshWith(t, meshEngines[0]) }
+
+func newMeshWith(t *testing.T, e engines) *mesh {
+	region := newRig(t, "mesh").install("sc", "--set",
+		"controller.enabled=true,controller.sidecar.engine="+e.installed+",controller.sidecar.image="+envoyImage+","+smallController)
 	region.ready("deployment/sc-controller")
-	m := &mesh{rig: region.newNamespace("apps", injectLabel), region: region}
+	m := &mesh{rig: region.newNamespace("apps", injectLabel), engines: e, region: region}
 	m.awaitInjector()
 	m.put("{kind: mesh, name: strict, target: {kind: namespace}, mtls: strict}")
 	return m
@@ -166,7 +170,7 @@ func (m *mesh) cli(args ...string) string {
 }
 
 func (m *mesh) test(name string, test func(*mesh)) {
-	m.t.Run(name, func(t *testing.T) { test(&mesh{rig: m.with(t), region: m.region.with(t)}) })
+	m.t.Run(name, func(t *testing.T) { test(&mesh{rig: m.with(t), engines: m.engines, region: m.region.with(t)}) })
 }
 
 // awaitGone waits until no pod has one of the UIDs.

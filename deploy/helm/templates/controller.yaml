@@ -79,6 +79,9 @@ spec:
             - --key=/secrets/controller/tls.key
             {{- end }}
             - --image={{ .Values.image }}
+            {{- if eq ($c.sidecar.engine | default "envoy") "builtin" }}
+            - --sidecar-engine=builtin
+            {{- end }}
             - --sidecar-image={{ $c.sidecar.image }}
             - {{ printf "--sidecar-resources=%s" (toJson $c.sidecar.resources) | quote }}
             {{- if $c.gatewayAPI }}

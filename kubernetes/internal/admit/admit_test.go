@@ -161,6 +161,7 @@ func TestInject_Annotations(t *testing.T) {
 	for _, c := range []struct{ name, good, want, bad string }{
 		{"inject", "false", `"spec":{"containers":[{"name":"app"}]}`, "no|False|"},
 		{"service", "db", "--service=db", "Db||$(X)|supercluster-auth|global"},
+		{"engine", "builtin", "--engine=builtin", "nginx||Builtin"},
 		{"transparent", "true", "--transparent", "0"},
 		{"upstreams", "db=5432, a.b.c=[::1]:7", "--upstream=a.b.c=[::1]:7", "db|db=0|=1|a.b.c.d=1|db=15001|a=1,b=1|db=0.0.0.0:1"},
 		{"exclude-inbound-ports", "1, 8-9", "--exclude-inbound-port=1,8-9", "http|9-8|15000-16000|1,,2"},

@@ -75,6 +75,7 @@ func Command() *cobra.Command {
 	f.StringVar(&s.files.Key, "key", "", "file with the key of the client certificate")
 	f.StringVar(&s.tokenFile, "token-file", "", "file with a token, instead of a client certificate")
 	f.StringVar(&s.Image, "image", "", "image that contains supercluster")
+	f.StringVar(&s.Engine, "sidecar-engine", inject.Envoy, "engine of the sidecars whose pods choose none: envoy or builtin")
 	f.StringVar(&s.ProxyImage, "sidecar-image", "", "image that contains Envoy")
 	f.StringVar(&resources, "sidecar-resources", "{}", "requests and limits of a sidecar, as JSON")
 	f.BoolVar(&s.customResources, "custom-resources", false, "apply the custom resources of supercluster.io")
@@ -104,5 +105,6 @@ func (s *settings) validate() error {
 	}
 	return cmp.Or(valid.Label("--name", s.name), valid.Label("--namespace", s.namespace), valid.Label("--region", s.region),
 		valid.Label("--cluster-name", s.cluster), valid.Label("--tenant", s.Tenant), valid.Label("--inject-value", s.injectValue),
-		s.CheckResources("--sidecar-resources"), (&inject.Config{Resources: s.gatewayResources}).CheckResources("--gateway-resources"))
+		s.CheckEngine("--sidecar-engine"), s.CheckResources("--sidecar-resources"),
+		(&inject.Config{Resources: s.gatewayResources}).CheckResources("--gateway-resources"))
 }

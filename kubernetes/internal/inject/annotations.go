@@ -28,6 +28,8 @@ const (
 
 // options are the annotations of a pod.
 type options struct {
+	// engine is empty until the default is applied, unless the pod chooses one.
+	engine      string
 	transparent bool
 	upstreams   []string
 	// upstreamPorts are the local ports of upstreams.
@@ -71,6 +73,9 @@ func (o *options) set(name, value string, grace int64) error {
 		return checkBool(value)
 	case "service":
 		return CheckServiceName(value)
+	case "engine":
+		o.engine = value
+		return checkEngine(value)
 	case "upstreams":
 		return each(value, o.addUpstream)
 	case "exclude-inbound-ports":

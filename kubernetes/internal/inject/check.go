@@ -78,6 +78,7 @@ func Verify(pod *corev1.Pod) error {
 	if err != nil {
 		return err
 	}
+	o.engine = cmp.Or(o.engine, engineOf(pod))
 	if problem := damage(pod, o); problem != "" {
 		return fault.New(fault.Invalid, "the pod would not be protected: %s", problem).
 			WithHint("another mutating webhook has probably changed the pod after the injection")
@@ -86,27 +87,44 @@ func Verify(pod *corev1.Pod) error {
 }
 
 func damage(pod *corev1.Pod, o *options) string {
-	inits := pod.Spec.InitContainers
-	if len(inits) < 2 || inits[0].Name != InitContainer || inits[1].Name != ProxyContainer {
-		return "its first init containers are not " + InitContainer + " and " + ProxyContainer
+	if problem := initDamage(pod.Spec.InitContainers, o); problem != "" {
+		return problem
 	}
-	if len(inits[0].Command) > 0 || !slices.Equal(decisive(inits[0].Args), decisive(initArgs(o))) {
-		return "the command of " + InitContainer + " does not match the annotations"
-	}
-	proxy := &inits[1]
+	proxy := proxyOf(pod)
 	if user, group := runAs(pod, proxy); user != proxyUID || group != proxyGID {
 		return ProxyContainer + " has another user or group"
 	}
 	if proxy.RestartPolicy == nil || *proxy.RestartPolicy != corev1.ContainerRestartPolicyAlways || proxy.StartupProbe == nil {
 		return ProxyContainer + " has lost its restartPolicy or startupProbe"
 	}
-	if !slices.Equal(proxy.Command, []string{program}) || RunsAs(pod) == "" || slices.Contains(proxy.Args, transparentFlag) != o.transparent {
+	if !slices.Equal(proxy.Command, []string{o.program()}) || engineOf(pod) != o.engine || RunsAs(pod) == "" ||
+		slices.Contains(proxy.Args, transparentFlag) != o.transparent {
 		return "the command of " + ProxyContainer + " does not match the annotations"
 	}
 	for _, s := range sites(pod) {
 		if h := s.get(); o.transparent && h.reachesPod() && h.forwardedAs() == "" {
 			return "the probe " + s.name + " does not use the sidecar"
 		}
+	}
+	return ""
+}
+
+func initDamage(inits []corev1.Container, o *options) string {
+	if !o.needsInit() {
+		if len(inits) == 0 || inits[0].Name != ProxyContainer {
+			return "its first init container is not " + ProxyContainer
+		}
+		// A container with this name is exempt from the checks of applications.
+		if slices.ContainsFunc(inits, func(c corev1.Container) bool { return c.Name == InitContainer }) {
+			return "the container name " + InitContainer + " is reserved for the sidecar"
+		}
+		return ""
+	}
+	if len(inits) < 2 || inits[0].Name != InitContainer || inits[1].Name != ProxyContainer {
+		return "its first init containers are not " + InitContainer + " and " + ProxyContainer
+	}
+	if len(inits[0].Command) > 0 || !slices.Equal(decisive(inits[0].Args), decisive(initArgs(o))) {
+		return "the command of " + InitContainer + " does not match the annotations"
 	}
 	return ""
 }

@@ -15,7 +15,6 @@ const (
 
 	programDir    = "/supercluster/bin"
 	credentialDir = "/supercluster/credentials"
-	program       = programDir + "/supercluster"
 
 	transparentFlag = "--transparent"
 )
@@ -34,13 +33,25 @@ func (c *Config) Credentials() *corev1.ProjectedVolumeSource {
 	}}
 }
 
-func (c *Config) volumes(programMedium corev1.StorageMedium) []corev1.Volume {
-	return []corev1.Volume{
-		{Name: programVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: programMedium}}},
-		// The proxy keeps a copy of its token here, which must not reach a disk.
-		{Name: tempVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}},
-		{Name: credentialVolume, VolumeSource: corev1.VolumeSource{Projected: c.Credentials()}},
+func (c *Config) volumes(o *options, programMedium corev1.StorageMedium) (all []corev1.Volume) {
+	if !o.builtin() {
+		all = append(all, emptyDir(programVolume, programMedium))
 	}
+	// The proxy keeps secrets in its temporary directory, which must not reach a disk.
+	return append(all, emptyDir(tempVolume, corev1.StorageMediumMemory),
+		corev1.Volume{Name: credentialVolume, VolumeSource: corev1.VolumeSource{Projected: c.Credentials()}})
+}
+
+func emptyDir(name string, medium corev1.StorageMedium) corev1.Volume {
+	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: medium}}}
+}
+
+// programMounts returns the mount for the copy of the program, if there is one.
+func programMounts(o *options, readOnly bool) []corev1.VolumeMount {
+	if o.builtin() {
+		return nil
+	}
+	return []corev1.VolumeMount{{Name: programVolume, MountPath: programDir, ReadOnly: readOnly}}
 }
 
 // confined returns a context that meets the Pod Security level `restricted`.
@@ -57,10 +68,11 @@ func initArgs(o *options) []string {
 	if !o.transparent {
 		return []string{"proxy", "install", programDir}
 	}
-	return append([]string{
-		"proxy", "redirect", fmt.Sprint("--proxy-uid=", proxyUID), fmt.Sprint("--proxy-gid=", proxyGID), "--install-to=" + programDir,
-		"--redirect-ssh", "--allow-inbound-port=1-65535",
-	}, o.exclusions...)
+	args := []string{"proxy", "redirect", fmt.Sprint("--proxy-uid=", proxyUID), fmt.Sprint("--proxy-gid=", proxyGID)}
+	if !o.builtin() {
+		args = append(args, "--install-to="+programDir)
+	}
+	return append(append(args, "--redirect-ssh", "--allow-inbound-port=1-65535"), o.exclusions...)
 }
 
 func (c *Config) initContainer(o *options, resources corev1.ResourceRequirements) corev1.Container {
@@ -71,7 +83,7 @@ func (c *Config) initContainer(o *options, resources corev1.ResourceRequirements
 	}
 	return corev1.Container{
 		Name: InitContainer, Image: c.Image, Args: initArgs(o), SecurityContext: security, Resources: resources,
-		VolumeMounts:             []corev1.VolumeMount{{Name: programVolume, MountPath: programDir}},
+		VolumeMounts:             programMounts(o, false),
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 	}
 }
@@ -83,6 +95,9 @@ func (c *Config) proxyArgs(namespace, service string, o *options) []string {
 		fmt.Sprint("--status-listen=:", statusPort),
 		"--min-drain=0s", // SIGTERM arrives after the application has exited
 	}
+	if o.builtin() {
+		args = append(args, builtinFlag)
+	}
 	if o.transparent {
 		args = append(args, transparentFlag)
 	}
@@ -92,9 +107,13 @@ func (c *Config) proxyArgs(namespace, service string, o *options) []string {
 	return args
 }
 
-func (c *Config) proxyContainer(args []string, resources corev1.ResourceRequirements) corev1.Container {
+func (c *Config) proxyContainer(o *options, args []string, resources corev1.ResourceRequirements) corev1.Container {
+	image, program := c.ProxyImage, o.program()
+	if o.builtin() {
+		image = c.Image
+	}
 	return corev1.Container{
-		Name: ProxyContainer, Image: c.ProxyImage, Command: []string{program}, Args: args,
+		Name: ProxyContainer, Image: image, Command: []string{program}, Args: args,
 		RestartPolicy: new(corev1.ContainerRestartPolicyAlways), SecurityContext: confined(), Resources: resources,
 		Env: []corev1.EnvVar{{Name: "POD_NAME", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"}}}},
 		// A restart does not help a proxy that waits for the servers. A readiness probe would only delay
@@ -104,11 +123,9 @@ func (c *Config) proxyContainer(args []string, resources corev1.ResourceRequirem
 		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{
 			Exec: &corev1.ExecAction{Command: []string{program, "proxy", "drain", fmt.Sprint("--status=127.0.0.1:", statusPort)}},
 		}},
-		VolumeMounts: []corev1.VolumeMount{
-			{Name: programVolume, MountPath: programDir, ReadOnly: true},
-			{Name: credentialVolume, MountPath: credentialDir, ReadOnly: true},
-			{Name: tempVolume, MountPath: "/tmp"},
-		},
+		VolumeMounts: append(programMounts(o, true),
+			corev1.VolumeMount{Name: credentialVolume, MountPath: credentialDir, ReadOnly: true},
+			corev1.VolumeMount{Name: tempVolume, MountPath: "/tmp"}),
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 	}
 }

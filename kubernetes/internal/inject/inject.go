@@ -45,6 +45,8 @@ const (
 type Config struct {
 	// Image contains supercluster, and ProxyImage contains Envoy.
 	Image, ProxyImage string
+	// Engine is that of the pods that choose none. The default is [Envoy].
+	Engine string
 	// Servers are the gRPC addresses of the region.
 	Servers []string
 	// Nameservers resolve the names of the servers.
@@ -69,6 +71,7 @@ func (c *Config) Inject(original *corev1.Pod, service, secret string) (*corev1.P
 	if err != nil {
 		return nil, err
 	}
+	o.engine = cmp.Or(o.engine, c.Engine, Envoy)
 	size, err := c.size(pod, o)
 	if err != nil {
 		return nil, err
@@ -85,10 +88,14 @@ func (c *Config) Inject(original *corev1.Pod, service, secret string) (*corev1.P
 		args = append(args, probes...)
 	}
 	spec, resources := &pod.Spec, size.ResourceRequirements
-	spec.InitContainers = append([]corev1.Container{c.initContainer(o, resources), c.proxyContainer(args, resources)},
+	var own []corev1.Container
+	if o.needsInit() {
+		own = append(own, c.initContainer(o, resources))
+	}
+	spec.InitContainers = append(append(own, c.proxyContainer(o, args, resources)),
 		slices.DeleteFunc(spec.InitContainers, func(c corev1.Container) bool { return ownContainer(c.Name) })...)
 	spec.Volumes = append(slices.DeleteFunc(spec.Volumes, func(v corev1.Volume) bool { return ownVolume(v.Name) }),
-		c.volumes(size.programMedium)...)
+		c.volumes(o, size.programMedium)...)
 	growSharedResources(pod)
 	delayShutdown(pod, o.shutdownDelay)
 	allowEviction(pod)
@@ -163,5 +170,10 @@ func allowEviction(pod *corev1.Pod) {
 	if pod.Annotations == nil {
 		pod.Annotations = map[string]string{}
 	}
-	pod.Annotations[evictableVolumes] = strings.Join(append(names, programVolume, tempVolume), ",")
+	for _, v := range pod.Spec.Volumes {
+		if ownVolume(v.Name) && v.EmptyDir != nil {
+			names = append(names, v.Name)
+		}
+	}
+	pod.Annotations[evictableVolumes] = strings.Join(names, ",")
 }

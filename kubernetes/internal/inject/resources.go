@@ -22,6 +22,9 @@ var (
 	// runs again, and the 50 MiB of logs that kubelet keeps.
 	storageRequest = resource.MustParse("128Mi")
 	storageLimit   = resource.MustParse("320Mi")
+	// A sidecar without a copy of the program stores only its logs.
+	logsRequest = resource.MustParse("16Mi")
+	logsLimit   = resource.MustParse("64Mi")
 	// memoryWithProgram holds the program, and either its replacement or the running sidecar.
 	memoryWithProgram = resource.MustParse("256Mi")
 )
@@ -38,7 +41,7 @@ func (c Config) Under(rules Rules) *Config {
 	return &c
 }
 
-// sizing is the calculation of the resources of both injected containers.
+// sizing is the calculation of the resources of the injected containers.
 type sizing struct {
 	corev1.ResourceRequirements
 	Rules
@@ -66,7 +69,7 @@ func (c *Config) size(pod *corev1.Pod, o *options) (*sizing, error) {
 			s.applyBounds(name)
 		}
 	}
-	s.reserveStorage()
+	s.reserveStorage(o)
 	if s.programMedium == corev1.StorageMediumMemory {
 		if err := s.reserveMemory(class); err != nil {
 			return nil, err
@@ -183,19 +186,25 @@ func (s *sizing) guarantee(name corev1.ResourceName) {
 	s.Requests[name], s.Limits[name] = amount, amount
 }
 
-// reserveStorage keeps the program from counting against the storage limits of the application. kubelet evicts a pod
+// reserveStorage keeps the sidecar from counting against the storage limits of the application. kubelet evicts a pod
 // whose volumes and logs exceed the sum of the limits that its containers have, even if only one has any.
-func (s *sizing) reserveStorage() {
+func (s *sizing) reserveStorage(o *options) {
 	if !slices.ContainsFunc(Applications(s.pod), func(c *corev1.Container) bool { return has(c.Resources.Limits, storage) }) {
 		delete(s.Limits, storage) // it would become the limit of the whole pod
 		return
 	}
-	s.Limits[storage] = larger(s.Limits[storage], larger(s.Requests[storage], storageLimit))
-	if most, bounded := s.ceiling(storage); bounded && less(most, storageLimit) {
-		s.programMedium, s.Limits[storage] = corev1.StorageMediumMemory, larger(most, resource.Quantity{})
-		s.Requests[storage] = resource.Quantity{}
+	request, limit := storageRequest, storageLimit
+	if o.builtin() {
+		request, limit = logsRequest, logsLimit
+	}
+	s.Limits[storage] = larger(s.Limits[storage], larger(s.Requests[storage], limit))
+	if most, bounded := s.ceiling(storage); bounded && less(most, limit) {
+		s.Requests[storage], s.Limits[storage] = resource.Quantity{}, larger(most, resource.Quantity{})
+		if !o.builtin() {
+			s.programMedium = corev1.StorageMediumMemory
+		}
 	} else {
-		s.Requests[storage] = larger(s.Requests[storage], storageRequest)
+		s.Requests[storage] = larger(s.Requests[storage], request)
 	}
 	s.applyBounds(storage)
 }
