@@ -4,18 +4,18 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 )
 
 const lookupTimeout = 10 * time.Second
 
-var hostForm = regexp.MustCompile(`^[\w.-]*[A-Za-z][\w.-]*$`)
+var hostForm = lazy.Regexp(`^[\w.-]*[A-Za-z][\w.-]*$`)
 
 // splitRecursor returns the host and the port of a recursor. The default port is 53.
 func splitRecursor(address string) (string, uint16, error) {
@@ -24,7 +24,7 @@ func splitRecursor(address string) (string, uint16, error) {
 		host, port = strings.Trim(address, "[]"), "53"
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
-	if _, notIP := netip.ParseAddr(host); err != nil || notIP != nil && !hostForm.MatchString(host) {
+	if _, notIP := netip.ParseAddr(host); err != nil || notIP != nil && !hostForm().MatchString(host) {
 		return "", 0, fault.Field("--recursor", "%q is not the IP address or host name of another DNS server, with an optional port", address)
 	}
 	return host, uint16(number), nil

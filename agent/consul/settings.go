@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/client"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/internal/base/syntax"
 	"supercluster/internal/global/failover"
 )
@@ -38,9 +38,9 @@ const (
 const maxNodeName = 255
 
 var (
-	uuidForm = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	uuidForm = lazy.Regexp(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 	// nodeForm excludes names that would change the meaning of a URL or a header.
-	nodeForm = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.:@+-]*$`)
+	nodeForm = lazy.Regexp(`^[\pL\pN_][\pL\pN_.:@+-]*$`)
 )
 
 // settings are the flags, the agent's configuration file and Consul's files, combined in that order of precedence.
@@ -129,7 +129,7 @@ func (s *settings) validate() error {
 		}
 	}
 	switch ip, err := netip.ParseAddr(s.Advertise); {
-	case len(s.Node) > maxNodeName || !nodeForm.MatchString(s.Node):
+	case len(s.Node) > maxNodeName || !nodeForm().MatchString(s.Node):
 		return fault.Field("--node", "%q is not a node name; use letters, digits, hyphens and dots", s.Node)
 	case s.Advertise != "" && (err != nil || ip.IsUnspecified()):
 		return fault.Field("--advertise", "%q is not an IP address at which other hosts can reach this one", s.Advertise)
@@ -137,7 +137,7 @@ func (s *settings) validate() error {
 		return fault.Field("--node-ttl", "must be between %v and %v", agents.MinTTL, agents.MaxTTL)
 	case s.CacheMiB < 1 || s.CacheMiB > 1<<14:
 		return fault.Field("--cache-mib", "must be between 1 and %d", 1<<14)
-	case s.files.NodeID != "" && !uuidForm.MatchString(strings.ToLower(s.files.NodeID)):
+	case s.files.NodeID != "" && !uuidForm().MatchString(strings.ToLower(s.files.NodeID)):
 		return fault.Field("node_id", "%q is not a UUID", s.files.NodeID)
 	}
 	if err := agentapi.ValidateMeta(s.NodeMeta, false); err != nil {
@@ -200,7 +200,7 @@ func nodeID(configured string, dir *local.Directory) (string, error) {
 	}
 	saved, err := dir.Read(nodeIDFile)
 	switch id := strings.ToLower(strings.TrimSpace(string(saved))); {
-	case err != nil, uuidForm.MatchString(id):
+	case err != nil, uuidForm().MatchString(id):
 		return id, err
 	case id != "":
 		return "", fault.New(fault.Invalid, "%s does not contain a UUID", dir.Path(nodeIDFile)).WithHint("delete it to get a new ID")

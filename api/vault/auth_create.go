@@ -2,7 +2,6 @@ package vault
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
@@ -56,7 +56,7 @@ func (c *authCall) createAction(orphan bool) action {
 	}}}
 }
 
-var notInDisplayName = regexp.MustCompile(`[^a-zA-Z0-9-]`)
+var notInDisplayName = lazy.Regexp(`[^a-zA-Z0-9-]`)
 
 func (c *authCall) readCreation(orphan bool) (want *creation, err error) {
 	want = &creation{tokenDetails: tokenDetails{Path: c.at, Renewable: true}}
@@ -96,7 +96,7 @@ func (c *authCall) readCreation(orphan bool) (want *creation, err error) {
 	}
 	want.orphan, want.Renewable = want.orphan || orphan, want.Renewable && !want.Batch
 	if want.DisplayName != "token" { // the default of the command
-		want.DisplayName = strings.TrimSuffix("token-"+notInDisplayName.ReplaceAllString(want.DisplayName, "-"), "-")
+		want.DisplayName = strings.TrimSuffix("token-"+notInDisplayName().ReplaceAllString(want.DisplayName, "-"), "-")
 	}
 	return want, nil
 }

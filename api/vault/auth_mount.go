@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/region/record"
 )
 
@@ -191,8 +191,8 @@ func newUUID() string {
 }
 
 var (
-	methodPath     = regexp.MustCompile(`^\w[\w.@-]*(/\w[\w.@-]*)*$`)
-	methodAccessor = regexp.MustCompile(`^auth_[\w-]{1,64}$`)
+	methodPath     = lazy.Regexp(`^\w[\w.@-]*(/\w[\w.@-]*)*$`)
+	methodAccessor = lazy.Regexp(`^auth_[\w-]{1,64}$`)
 )
 
 func (c *authCall) enableMethod(path string) error {
@@ -226,11 +226,11 @@ func (c *authCall) enableMethod(path string) error {
 	case m.Type != typeJWT && m.Type != typeKubernetes && m.Type != typeAppRole:
 		return fault.New(fault.Unsupported, "the auth method %.32q is not supported by SuperCluster's Vault API", m.Type).
 			WithHint("use jwt, kubernetes or approle; people can sign in with `supercluster login`")
-	case !methodPath.MatchString(path):
+	case !methodPath().MatchString(path):
 		return fault.Field("path", "must consist of letters, digits and the characters _ - . @ and /")
 	case m.Accessor == "":
 		m.Accessor = "auth_" + m.Type + "_" + m.UUID[:8]
-	case !methodAccessor.MatchString(m.Accessor):
+	case !methodAccessor().MatchString(m.Accessor):
 		return fault.Field("accessor", "must be auth_ and at most 64 letters, digits and the characters _ and -")
 	case !isRoot(&c.author.Principal, c.realm): // it could revive the templates for a method that was disabled
 		return fault.New(fault.Denied, "permission denied for %q: only root can choose an accessor", c.author.Principal.Name)

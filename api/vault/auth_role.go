@@ -3,12 +3,12 @@ package vault
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/region/record"
 )
 
@@ -118,7 +118,7 @@ func loadRole(realm *logins.Realm, m *loginMethod, name string) (*loginRole, err
 	return r, err
 }
 
-var roleName = regexp.MustCompile(`^\w([\w.-]*\w)?$`)
+var roleName = lazy.Regexp(`^\w([\w.-]*\w)?$`)
 
 // methodAction serves the paths below auth/ other than those of tokens and logins.
 func (c *authCall) methodAction(path string) action {
@@ -248,7 +248,7 @@ func (c *authCall) readRole(m *loginMethod, name string) (response, error) {
 
 // writeRole changes the parameters that are present, and keeps the others.
 func (c *authCall) writeRole(m *loginMethod, name string) error {
-	if len(name) > maxName || !roleName.MatchString(name) {
+	if len(name) > maxName || !roleName().MatchString(name) {
 		return fault.Field("name", "must consist of at most %d letters, digits and the characters _ - and .", maxName)
 	}
 	known := append(newRole(m, name).fields().names(), "name", "role_name")

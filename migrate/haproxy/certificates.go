@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 // placeholderCertificate stands in for certificates whose names are not known.

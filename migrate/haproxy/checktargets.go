@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // trackedBy returns the server whose check a server follows, and its backend.

@@ -9,7 +9,7 @@ import (
 	"go4.org/netipx"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // domainPattern matches an expression for a name, for the names under it, or for both.

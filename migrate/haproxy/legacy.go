@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // legacyFilter splits a directive that HAProxy 2.1 removed, such as `reqirep`, into `req` or `rsp`

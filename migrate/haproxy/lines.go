@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 // maxDirectives bounds the directives of all files together.

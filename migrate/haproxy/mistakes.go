@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 // misspelledRule returns the key of the rules that an unknown directive seems to belong to, if it

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 // serviceKey identifies a service: a backend, or one of its servers, for one port and mode.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // tags maps the tags of log-format strings to the samples with the same value.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // A comparison is a test of a value: against a regular expression, or for equality with one of some texts.

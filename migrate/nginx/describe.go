@@ -3,8 +3,8 @@ package nginx
 import (
 	"strings"
 
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"sync"
 
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 // A shape is the number of arguments that a directive takes.

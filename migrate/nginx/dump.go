@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 var (

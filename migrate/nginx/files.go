@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // prefixDirectory is assumed for the relative paths of documents.

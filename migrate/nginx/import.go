@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 // The limits of an import.

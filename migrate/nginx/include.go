@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 // stockFiles are the contents that are assumed for well-known files that are absent.

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 	"supercluster/registry/policy"
 )
 

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
-	"supercluster/migrate/internal/lazy"
 )
 
 // A source finds and reads the files of a configuration.

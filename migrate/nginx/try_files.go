@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 	"supercluster/registry/policy"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // A binding is the value of a variable that the configuration has set.

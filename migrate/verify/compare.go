@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // maxShown bounds the length of a value in a report.

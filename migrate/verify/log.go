@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // maxLine bounds the length of a log line. A longer one is unreadable.

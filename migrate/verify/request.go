@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/migrate/internal/lazy"
+	"supercluster/internal/base/lazy"
 )
 
 // maxTarget bounds the length of a request target. Proxies accept about half of it by default.

@@ -148,7 +148,7 @@ func TestConnectionString(t *testing.T) {
 	for text, want := range map[string]bool{
 		"password=x host=db": true, "host=db\npassword = x": true, "postgres://app:x@db": true, "postgres://app@db": false, "sslpassword=x": false,
 	} {
-		if connectionString.MatchString(text) != want {
+		if connectionString().MatchString(text) != want {
 			t.Errorf("%q: want %t", text, want)
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"io"
 	"net"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/internal/security/signedhook"
 )
 
@@ -64,7 +64,7 @@ const (
 	poolerRejection = "08P01"
 )
 
-var sqlState = regexp.MustCompile(`^[0-9A-Z]{5}$`)
+var sqlState = lazy.Regexp(`^[0-9A-Z]{5}$`)
 
 // serverProblems explains SQLSTATE codes.
 var serverProblems = map[string]string{
@@ -84,7 +84,7 @@ var serverProblems = map[string]string{
 }
 
 func codeOf(err error) string {
-	if e, ok := errors.AsType[*pgconn.PgError](err); ok && sqlState.MatchString(e.Code) {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && sqlState().MatchString(e.Code) {
 		return e.Code
 	}
 	return ""

@@ -2,26 +2,27 @@ package rotation
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
+
+	"supercluster/internal/base/lazy"
 )
 
 var (
-	parameterName = regexp.MustCompile(`^[A-Za-z_][\w.]{0,62}$`)
-	listItem      = regexp.MustCompile(`"(?:[^"]|"")*"|[^,\s]+`)
+	parameterName = lazy.Regexp(`^[A-Za-z_][\w.]{0,62}$`)
+	listItem      = lazy.Regexp(`"(?:[^"]|"")*"|[^,\s]+`)
 
 	// PostgreSQL quotes each item of these parameters. The first are lists of identifiers.
 	identifierLists = []string{"search_path", "temp_tablespaces"}
 	fileLists       = []string{"local_preload_libraries", "session_preload_libraries"}
 )
 
-func notParameterName(name string) bool { return !parameterName.MatchString(name) }
+func notParameterName(name string) bool { return !parameterName().MatchString(name) }
 
 // parameterValue converts a value in pg_db_role_setting to the form that SET takes.
 func parameterValue(name, value string) string {
 	identifiers := slices.Contains(identifierLists, name)
-	items := listItem.FindAllString(value, -1)
+	items := listItem().FindAllString(value, -1)
 	if !identifiers && !slices.Contains(fileLists, name) || len(items) == 0 {
 		return literal(value)
 	}

@@ -1,17 +1,18 @@
 package rotation
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"supercluster/internal/base/lazy"
 )
 
 var (
 	// sqlToken matches the token at the start of a text, or only the beginning of a comment or a dollar-quoted string.
-	sqlToken = regexp.MustCompile(`(?s)^(?:--[^\r\n]*|/\*|[eE]'(?:[^'\\]|\\.|'')*'|'[^']*'|"[^"]*"|` +
+	sqlToken = lazy.Regexp(`(?s)^(?:--[^\r\n]*|/\*|[eE]'(?:[^'\\]|\\.|'')*'|'[^']*'|"[^"]*"|` +
 		`\$(?:[A-Za-z_[:^ascii:]][\w[:^ascii:]]*)?\$|[\w[:^ascii:]][\w$[:^ascii:]]*|.)`)
 	// transactionBound matches the tokens of a statement that begins or commits a transaction.
-	transactionBound = regexp.MustCompile(`^(?:(?:BEGIN|START TRANSACTION)(?: .*)?|` +
+	transactionBound = lazy.Regexp(`^(?:(?:BEGIN|START TRANSACTION)(?: .*)?|` +
 		`(?:COMMIT|END)(?: WORK| TRANSACTION)?(?: AND(?: NO)? CHAIN)?)$`)
 )
 
@@ -22,7 +23,7 @@ func withoutTransactions(sql string) string {
 	for sql != "" {
 		tokens, size := nextStatement(sql)
 		text := strings.Join(tokens, " ")
-		if inFunction || !transactionBound.MatchString(text) {
+		if inFunction || !transactionBound().MatchString(text) {
 			kept.WriteString(sql[:size])
 		}
 		// The body of a function can be a list of statements between BEGIN ATOMIC and END.
@@ -53,7 +54,7 @@ func nextStatement(sql string) (tokens []string, size int) {
 
 // nextToken returns the first token of a text that is not empty. One that does not end takes the whole text.
 func nextToken(sql string) string {
-	switch token := sqlToken.FindString(sql); {
+	switch token := sqlToken().FindString(sql); {
 	case token == "/*":
 		for end, depth := 2, 1; end < len(sql)-1; end++ {
 			switch sql[end : end+2] {

@@ -2,25 +2,25 @@ package rotation
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	"supercluster/registry/secretspec"
 )
 
 const notRevoked = "old credentials are not revoked yet, which will be retried: "
 
 // connectionString matches a PostgreSQL URL or a list of parameters that has a password.
-var connectionString = regexp.MustCompile(`(?i)postgres[a-z0-9+]*://[^/@:]*:[^@]+@|(^|[\s;?&])password\s*=`)
+var connectionString = lazy.Regexp(`(?i)postgres[a-z0-9+]*://[^/@:]*:[^@]+@|(^|[\s;?&])password\s*=`)
 
 // staleFields returns the fields that repeat a PostgreSQL credential, which a rotation copies
 // unchanged. It does not compare them with the old password: a caller who may write that field but not
 // read the others could then test guesses.
 func staleFields(r *pb.SecretRotation, value *pb.SecretValue) (names []string) {
 	for _, name := range secretspec.FieldNames(value) {
-		if r.GetPostgres() != nil && connectionString.MatchString(value.GetFields()[name]) {
+		if r.GetPostgres() != nil && connectionString().MatchString(value.GetFields()[name]) {
 			names = append(names, name)
 		}
 	}

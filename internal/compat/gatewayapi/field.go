@@ -1,11 +1,11 @@
 package gatewayapi
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
 )
 
@@ -172,7 +172,7 @@ func pathText(path []any) string {
 	return b.String()
 }
 
-var secretName = regexp.MustCompile(`(?i)auth|token|secret|key|password|cookie|credential`)
+var secretName = lazy.Regexp(`(?i)auth|token|secret|key|password|cookie|credential`)
 
 // declare adds a directive for every value in a field. The values of sensitive headers are left out.
 func (f *field) declare(r *conversion.Result, path string, secret bool) {
@@ -196,7 +196,7 @@ func (f *field) declare(r *conversion.Result, path string, secret bool) {
 		if parts := strings.Split(below, "."); len(parts) > 3 {
 			below = strings.Join(parts[len(parts)-3:], ".")
 		}
-		child.declare(r, below, secret || child.key == "value" && name != nil && secretName.MatchString(name.text))
+		child.declare(r, below, secret || child.key == "value" && name != nil && secretName().MatchString(name.text))
 	}
 }
 

@@ -1,11 +1,11 @@
 package gatewayapi
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
 )
 
@@ -98,7 +98,8 @@ func (im *importer) classify(o *object) {
 		}
 	case o.is(apiGroup, "GatewayClass") && o.spec.get("parametersRef") == nil:
 		o.directive.NotNeeded("SuperCluster configures the proxies")
-	case strings.HasPrefix(o.Group, "gateway.") || o.Kind == "Ingress" || strings.Contains(o.Group, ".") && !strings.HasSuffix(o.Group, ".k8s.io") && trafficKind.MatchString(o.Kind):
+	case strings.HasPrefix(o.Group, "gateway.") || o.Kind == "Ingress" ||
+		strings.Contains(o.Group, ".") && !strings.HasSuffix(o.Group, ".k8s.io") && trafficKind().MatchString(o.Kind):
 		o.directive.Manual("this kind is not converted; if it affects the gateway, write its equivalent by hand")
 	default:
 		o.directive.NotNeeded("it does not configure a gateway")
@@ -106,18 +107,19 @@ func (im *importer) classify(o *object) {
 }
 
 var (
-	trafficKind = regexp.MustCompile(`Policy|Filter|Route|Gateway|Middleware|Plugin|Authentication|VirtualService|DestinationRule`)
+	trafficKind = lazy.Regexp(`Policy|Filter|Route|Gateway|Middleware|Plugin|Authentication|VirtualService|DestinationRule`)
 	// toolAnnotation matches the annotations that deployment tools add, and securityAnnotation those that may protect a route.
-	toolAnnotation     = regexp.MustCompile(`^(kubectl\.kubernetes\.io|[\w.-]*(helm\.sh|argoproj\.io|fluxcd\.io|config\.kubernetes\.io))/`)
-	securityAnnotation = regexp.MustCompile(`(?i)plugins|\bauth(n|z|entication|orization)?\b|(white|allow|deny|block)-?list|source-range|middleware|waf|security`)
+	toolAnnotation     = lazy.Regexp(`^(kubectl\.kubernetes\.io|[\w.-]*(helm\.sh|argoproj\.io|fluxcd\.io|config\.kubernetes\.io))/`)
+	securityAnnotation = lazy.Regexp(`(?i)plugins|\bauth(n|z|entication|orization)?\b|(white|allow|deny|block)-?list|` +
+		`source-range|middleware|waf|security`)
 )
 
 func (im *importer) annotations(o *object) {
 	for _, f := range o.root.get("metadata", "annotations").entries() {
 		switch d := im.Directive(f.at, "annotation "+f.key); {
-		case toolAnnotation.MatchString(f.key):
+		case toolAnnotation().MatchString(f.key):
 			d.NotNeeded("it belongs to a deployment tool")
-		case securityAnnotation.MatchString(f.key):
+		case securityAnnotation().MatchString(f.key):
 			d.Manual("write an equivalent policy, and import again without the annotation" + closed)
 			im.guarded[section{Reference: o.Reference}] = true
 		default:

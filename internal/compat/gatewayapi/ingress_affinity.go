@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 )
 
 // cookieMark is the lifetime with which the proxies create a session cookie that needs other attributes. A response transform
@@ -16,9 +17,9 @@ import (
 const cookieMark = 86_413
 
 var (
-	cookiePath   = regexp.MustCompile(`^/[!-#%-:<-~]{0,511}$`) // without `;` and `$`
-	cookieDomain = regexp.MustCompile(`^[-.0-9A-Za-z]{1,254}$`)
-	sameSite     = regexp.MustCompile(`^(?i:none|lax|strict)$`)
+	cookiePath   = lazy.Regexp(`^/[!-#%-:<-~]{0,511}$`) // without `;` and `$`
+	cookieDomain = lazy.Regexp(`^[-.0-9A-Za-z]{1,254}$`)
+	sameSite     = lazy.Regexp(`^(?i:none|lax|strict)$`)
 )
 
 // sessionCookie has the attributes of the session cookie. Without a path, it has that of its location.
@@ -71,12 +72,12 @@ func (l location) cookiePath() string {
 	if l.expression != "" && l.ingressPath.spec != nil {
 		path = l.ingressPath.spec.get("path").or("/") // the text of a Prefix can have gained a slash
 	}
-	start := plainStart.FindString(path)
+	start := plainStart().FindString(path)
 	if l.expression != "" && start != path {
-		start = plainStart.FindString(literalStart(path))
+		start = plainStart().FindString(literalStart(path))
 	}
 	switch {
-	case start == path, l.expression == "" && cookiePath.MatchString(path):
+	case start == path, l.expression == "" && cookiePath().MatchString(path):
 		return path
 	case start != "" && strings.HasPrefix(strings.TrimPrefix(path, start), "(/"):
 		return start
@@ -93,10 +94,10 @@ func (a *annotations) cookieAttributes() *sessionCookie {
 		return a.text(name, "")
 	}
 	all := ""
-	if domain := text("domain", cookieDomain); domain != "" {
+	if domain := text("domain", cookieDomain()); domain != "" {
 		all += "; Domain=" + domain
 	}
-	site := text("samesite", sameSite)
+	site := text("samesite", sameSite())
 	if site != "" {
 		all += "; SameSite=" + site
 	}
@@ -104,5 +105,5 @@ func (a *annotations) cookieAttributes() *sessionCookie {
 	if a.flag("session-cookie-secure", strings.EqualFold(site, "none")) {
 		all += "; Secure"
 	}
-	return &sessionCookie{text("path", cookiePath), all}
+	return &sessionCookie{text("path", cookiePath()), all}
 }

@@ -1,7 +1,6 @@
 package gatewayapi
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 )
 
 // annotationReaders implement the annotations of ingress-nginx. Each takes those that it can convert, and leaves the
@@ -24,15 +24,15 @@ var annotationReaders = []func(*annotations){
 }
 
 var (
-	nginxAnnotation = regexp.MustCompile(`^(?:nginx\.)?ingress\.kubernetes\.io/(.*)`)
+	nginxAnnotation = lazy.Regexp(`^(?:nginx\.)?ingress\.kubernetes\.io/(.*)`)
 	// restricting matches the annotations without which an Ingress could admit more requests, or send them unprotected.
-	restricting = regexp.MustCompile(`auth|snippet|satisfy|limit|modsecurity|owasp|waf|(white|allow|deny|block)-?list|source-range|` +
+	restricting = lazy.Regexp(`auth|snippet|satisfy|limit|modsecurity|owasp|waf|(white|allow|deny|block)-?list|source-range|` +
 		`ssl-passthrough|ssl-ciphers|ssl-redirect|proxy-ssl|secure-|backend-protocol|proxy-body-size|` +
 		`^(rewrite-target|permanent-redirect|temporal-redirect)$`)
 	// optional matches those of them that ingress-nginx ignores if they are empty. It does deny access for the other source ranges.
-	optional = regexp.MustCompile(`^(whitelist-source-range|limit-.*|proxy-body-size|backend-protocol|(force-)?ssl-redirect|satisfy)$`)
+	optional = lazy.Regexp(`^(whitelist-source-range|limit-.*|proxy-body-size|backend-protocol|(force-)?ssl-redirect|satisfy)$`)
 	// openSnippet matches a snippet whose directives cannot decide who gets in.
-	openSnippet = regexp.MustCompile(`^(?:\s|#[^\n]*(?:\n|$)|(?:add_header|more_(?:set|clear)_headers|expires|etag|charset|` +
+	openSnippet = lazy.Regexp(`^(?:\s|#[^\n]*(?:\n|$)|(?:add_header|more_(?:set|clear)_headers|expires|etag|charset|` +
 		`server_tokens|(?:gzip|brotli|keepalive|proxy_buffer|proxy_busy|http2|ssl_session|ssl_stapling|sub_filter)\w*|` +
 		`\w+_(?:timeout|buffer_size|buffers|log)|` +
 		`client_max_body_size|ssl_(?:ciphers|protocols|prefer_server_ciphers|ecdh_curve))` +
@@ -97,7 +97,7 @@ func (c *cluster) readAnnotations(g *ingressGateway, in *ingress) *annotations {
 	}
 	all := in.root.get("metadata", "annotations").entries()
 	for _, f := range all { // they are sorted, so the prefix with nginx wins
-		if parts := nginxAnnotation.FindStringSubmatch(f.key); parts != nil {
+		if parts := nginxAnnotation().FindStringSubmatch(f.key); parts != nil {
 			a.values[parts[1]] = strings.TrimSpace(f.value())
 		}
 	}
@@ -109,9 +109,9 @@ func (c *cluster) readAnnotations(g *ingressGateway, in *ingress) *annotations {
 		read(a)
 	}
 	for _, f := range all {
-		parts, value := nginxAnnotation.FindStringSubmatch(f.key), strings.TrimSpace(f.value())
+		parts, value := nginxAnnotation().FindStringSubmatch(f.key), strings.TrimSpace(f.value())
 		switch {
-		case parts == nil, f.value() == "" && optional.MatchString(parts[1]):
+		case parts == nil, f.value() == "" && optional().MatchString(parts[1]):
 		case !a.taken[parts[1]] || a.values[parts[1]] != value:
 			a.reportUnused(f.key, parts[1], value)
 		case !strings.HasPrefix(f.key, "nginx.") && !slices.ContainsFunc(all, func(other *field) bool { return other.key == "nginx."+f.key }):
@@ -125,8 +125,8 @@ func (a *annotations) reportUnused(key, name, value string) {
 	const why = "is not implemented or has a value that is not valid"
 	on, err := strconv.ParseBool(value)
 	switch off := err == nil && !on; {
-	case off && strings.HasPrefix(name, "enable-") && restricting.MatchString(name):
-	case restricting.MatchString(name):
+	case off && strings.HasPrefix(name, "enable-") && restricting().MatchString(name):
+	case restricting().MatchString(name):
 		a.closed = true
 		if a.guardsHost(name, value) {
 			a.hostGuard = name
@@ -145,7 +145,7 @@ func (a *annotations) guardsHost(name, value string) bool {
 	case "auth-tls-verify-client", "auth-tls-verify-depth", "auth-tls-match-cn":
 		return a.values[clientSecret] != ""
 	}
-	return name == serverSnippet && !openSnippet.MatchString(value)
+	return name == serverSnippet && !openSnippet().MatchString(value)
 }
 
 // take passes an annotation, if the Ingress has it, to a function that reports whether it has converted the value.
@@ -192,7 +192,7 @@ func (a *annotations) accepts(names string, policy proto.Message) bool {
 	switch err := a.valid(targeted(policy, checkTarget())); {
 	case err == nil:
 		return true
-	case restricting.MatchString(names):
+	case restricting().MatchString(names):
 		a.closed = true
 		a.in.note(IngressClosed, "NotServed", "Requests are rejected with status 403, because %s is not valid: %v", names, err)
 	default:

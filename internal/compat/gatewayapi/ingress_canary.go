@@ -103,13 +103,13 @@ func (c *cluster) attachCanary(h *ingressHost, p ingressPath) (why string) {
 // guardsCanary reports whether an annotation of a canary, which has no effect there, may be meant to protect it.
 func (a *annotations) guardsCanary(name string) bool {
 	if name == locationSnippet || name == serverSnippet {
-		if openSnippet.MatchString(a.values[name]) {
+		if openSnippet().MatchString(a.values[name]) {
 			return false
 		}
 		s := a.converted(snippetKey{a.values[name], name == serverSnippet})
 		return s.why != "" || slices.ContainsFunc(s.routes, snippetRoute.restricts)
 	}
-	return restricting.MatchString(name) && !strings.Contains(name, "redirect") &&
+	return restricting().MatchString(name) && !strings.Contains(name, "redirect") &&
 		!slices.Contains([]string{"rewrite-target", "proxy-body-size", "ssl-ciphers"}, name)
 }
 

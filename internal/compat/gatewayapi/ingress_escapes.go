@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	"supercluster/internal/routing"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/nginx"
@@ -17,9 +18,9 @@ const finalNewline = `(?:%0[aA])?`
 
 var (
 	// unreservedPath matches the paths that have only one spelling after the proxies have normalized them.
-	unreservedPath = regexp.MustCompile(`^[\w/.~-]*$`)
+	unreservedPath = lazy.Regexp(`^[\w/.~-]*$`)
 	// endAnchor matches a `$` that does not start a variable.
-	endAnchor = regexp.MustCompile(`\$[^\w{]|\\Z`)
+	endAnchor = lazy.Regexp(`\$[^\w{]|\\Z`)
 )
 
 // anyEncoding makes an expression match its characters whether or not they are percent-encoded, because NGINX matches the decoded
@@ -67,7 +68,7 @@ func (c *cluster) expressionFor(p ingressPath) string {
 
 // acceptEscapes widens the match for a literal path, so that /%40admin does not avoid the rules for /@admin.
 func (c *cluster) acceptEscapes(p ingressPath, m *match) *match {
-	if m.closed || unreservedPath.MatchString(p.text) {
+	if m.closed || unreservedPath().MatchString(p.text) {
 		return m
 	}
 	pattern := anyEncodingOf(p.text)

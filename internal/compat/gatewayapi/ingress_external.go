@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	"supercluster/internal/security/dialguard"
 	"supercluster/registry/policy/template"
 )
@@ -21,9 +22,9 @@ const authURL = "auth-url"
 
 var (
 	// checkURL has the scheme, the host, the port and the target of auth-url.
-	checkURL = regexp.MustCompile(`^(https?)://(\$host|\$http_host|[\w.-]+|\[[0-9a-fA-F:.]+\])(?::(\d{1,5}))?([/?][^$#]*)?$`)
+	checkURL = lazy.Regexp(`^(https?)://(\$host|\$http_host|[\w.-]+|\[[0-9a-fA-F:.]+\])(?::(\d{1,5}))?([/?][^$#]*)?$`)
 	// serviceHost has the name and the namespace of a Service.
-	serviceHost = regexp.MustCompile(`^([a-z0-9-]+)\.([a-z0-9-]+)\.svc(?:\.cluster\.local\.?)?$`)
+	serviceHost = lazy.Regexp(`^([a-z0-9-]+)\.([a-z0-9-]+)\.svc(?:\.cluster\.local\.?)?$`)
 )
 
 // externalCheck is the request to auth-url. Its settings lack the destination, which can depend on the host.
@@ -69,7 +70,7 @@ func (a *annotations) readExternal() {
 	if !a.builtin && template.Read(x.GetLoginUrl()).Uses(template.EscapedURI) {
 		a.differs("auth-signin", "Envoy does not escape the address to return to, which loses all query parameters but the first")
 	}
-	parts := checkURL.FindStringSubmatch(a.values[authURL])
+	parts := checkURL().FindStringSubmatch(a.values[authURL])
 	if parts == nil {
 		a.reject(authURL, "it must be an http or https URL whose only variable is $host or $http_host, as its host")
 		return
@@ -138,7 +139,7 @@ func (c *cluster) externalFor(g *ingressGateway, h *ingressHost, in *ingress) (*
 	}
 	var b *pb.Backend
 	var p *problem
-	names := serviceHost.FindStringSubmatch(check.host)
+	names := serviceHost().FindStringSubmatch(check.host)
 	switch l := c.locationFor(g.hosts[host], x.GetPath()); {
 	case names != nil && check.scheme == "http":
 		number, _ := strconv.ParseUint(cmp.Or(check.port, "80"), 10, 32) // it has at most five digits

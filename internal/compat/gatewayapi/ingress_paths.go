@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 )
 
 // acmeChallenge starts the paths that must answer plain HTTP before a host can have a certificate.
@@ -138,7 +139,7 @@ func (h *ingressHost) literalMatch(c *cluster, p ingressPath) *match {
 		return m
 	}
 	m := &match{checker: c.checker, conditions: &pb.RouteMatch{StartsWith: escapeSpaces(p.text)}, rank: min(len(p.text), maxPath)}
-	if start, _, starred := strings.Cut(p.text, "*"); starred && literalPath.MatchString(p.text) && h.canIgnore(c, p, start) {
+	if start, _, starred := strings.Cut(p.text, "*"); starred && literalPath().MatchString(p.text) && h.canIgnore(c, p, start) {
 		m.conditions = &pb.RouteMatch{Regex: regexp.QuoteMeta(p.text) + ".*"}
 		p.in.note(IngressDiffers, "LiteralPath", "The * in the path %s is not a wildcard. As in ingress-nginx, it only matches itself", p.text)
 	}
@@ -148,7 +149,7 @@ func (h *ingressHost) literalMatch(c *cluster, p ingressPath) *match {
 	return m
 }
 
-var literalPath = regexp.MustCompile(`^/[\w/.~*()|$+-]*$`)
+var literalPath = lazy.Regexp(`^/[\w/.~*()|$+-]*$`)
 
 // canIgnore reports whether the requests that a path with `*` was probably meant for can go to other paths without losing a protection.
 func (h *ingressHost) canIgnore(c *cluster, p ingressPath, start string) bool {
@@ -163,7 +164,7 @@ func startingWith(expression string) string { return "(?i)(?:" + expression + ")
 func (c *cluster) expressionMatch(p ingressPath) *match {
 	m := c.pathMatch(p, "RegularExpression", c.expressionFor(p))
 	if m.closed { // the literal start keeps other paths open
-		start := plainStart.FindString(literalStart(p.text))
+		start := plainStart().FindString(literalStart(p.text))
 		m = c.pathMatch(p, "RegularExpression", "(?i)"+regexp.QuoteMeta(start)+".*")
 		m.closed, m.anyPath = true, len(start) <= len("/")
 	}
@@ -273,22 +274,21 @@ func (g *ingressGateway) portsFor(h *ingressHost, p ingressPath) (ports []*portH
 
 var (
 	// capture matches what a target can take from the path. $uri is all of it.
-	capture = regexp.MustCompile(`\$(?:[1-9]|uri\b)`)
+	capture = lazy.Regexp(`\$(?:[1-9]|uri\b)`)
 	// rewriteTarget matches the targets that are implemented. Its groups are the scheme, the host and the rest.
-	rewriteTarget = regexp.MustCompile(`^(?:(https?)://([a-z0-9.-]+))?((?:/|` + capture.String() + `)(?:[^$\\\s]|` +
-		capture.String() + `)*)?$`)
+	rewriteTarget = lazy.Regexp(`^(?:(https?)://([a-z0-9.-]+))?((?:/|\$(?:[1-9]|uri\b))(?:[^$\\\s]|\$(?:[1-9]|uri\b))*)?$`)
 )
 
 // rewritePath applies rewrite-target, which replaces the whole path. A URL redirects, and a final `?` drops the query.
 func (a *annotations) rewritePath(r *rule, p ingressPath) {
-	parts, whole := rewriteTarget.FindStringSubmatch(a.rewrite), "^(?:"+a.cluster.expressionFor(p)+")$"
+	parts, whole := rewriteTarget().FindStringSubmatch(a.rewrite), "^(?:"+a.cluster.expressionFor(p)+")$"
 	expression, err := regexp.Compile(whole)
 	if parts == nil || err != nil {
 		r.closed = true // the backend must not receive the path as it is
 		return
 	}
 	target, drop := strings.CutSuffix(parts[3], "?")
-	target = capture.ReplaceAllStringFunc(target, func(group string) string {
+	target = capture().ReplaceAllStringFunc(target, func(group string) string {
 		switch {
 		case group == "$uri":
 			return `\0`

@@ -2,7 +2,6 @@ package gatewayapi
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	policies "supercluster/registry/policy"
 )
 
@@ -91,12 +91,12 @@ func (a *annotations) readLimits() {
 	}
 }
 
-var bodySize = regexp.MustCompile(`^(\d{1,10})([kmg]?)$`)
+var bodySize = lazy.Regexp(`^(\d{1,10})([kmg]?)$`)
 
 func (a *annotations) readBodies() {
 	t := a.transform
 	a.take("proxy-body-size", func(value string) bool {
-		parts := bodySize.FindStringSubmatch(strings.ToLower(value))
+		parts := bodySize().FindStringSubmatch(strings.ToLower(value))
 		if parts == nil {
 			return false
 		}
@@ -187,7 +187,7 @@ func (a *annotations) balance(name string, hash *pb.Hash) {
 
 func (a *annotations) readHash() {
 	a.take("upstream-hash-by", func(value string) bool {
-		if value == "" || nginxVariable.FindString(value) != value {
+		if value == "" || nginxVariable().FindString(value) != value {
 			return false
 		}
 		hash := &pb.Hash{}

@@ -2,12 +2,12 @@ package gatewayapi
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	"supercluster/registry/valid"
 )
 
@@ -15,7 +15,7 @@ func (a *annotations) readRewrite() {
 	a.regex = a.flag(useRegex, false)
 	a.take("rewrite-target", func(value string) bool {
 		a.rewrite = value
-		return rewriteTarget.MatchString(value)
+		return rewriteTarget().MatchString(value)
 	})
 	a.take("x-forwarded-prefix", func(value string) bool {
 		change := &pb.MessageChange{Headers: &pb.HeaderChange{Set: map[string]string{"x-forwarded-prefix": value}}}
@@ -30,7 +30,7 @@ func (a *annotations) readRewrite() {
 }
 
 var (
-	nginxVariable = regexp.MustCompile(`\$(?:\{\w*\}|\w*)`)
+	nginxVariable = lazy.Regexp(`\$(?:\{\w*\}|\w*)`)
 	// urlVariables has the names in a template for the variables of NGINX.
 	urlVariables = map[string]string{
 		"request_uri": "uri", "escaped_request_uri": "escaped_uri", "host": "host", "http_host": "authority", "best_http_host": "authority",
@@ -41,7 +41,7 @@ var (
 // urlTemplate converts a URL with variables of NGINX.
 func urlTemplate(url string) (template string, ok bool) {
 	ok = true
-	template = nginxVariable.ReplaceAllStringFunc(url, func(variable string) string {
+	template = nginxVariable().ReplaceAllStringFunc(url, func(variable string) string {
 		name, known := urlVariables[strings.Trim(variable, "${}")]
 		ok = ok && known
 		return "${" + name + "}"
@@ -121,9 +121,9 @@ func (a *annotations) readMirror() {
 		a.taken[name] = origin == ""
 		return
 	}
-	parts, names := checkURL.FindStringSubmatch(strings.TrimSuffix(origin, "/")), []string(nil)
+	parts, names := checkURL().FindStringSubmatch(strings.TrimSuffix(origin, "/")), []string(nil)
 	if whole && parts != nil && parts[1] == "http" && parts[4] == "" {
-		names = serviceHost.FindStringSubmatch(parts[2])
+		names = serviceHost().FindStringSubmatch(parts[2])
 	}
 	if names == nil || names[2] != a.in.Namespace {
 		a.reject(name, "it must have the form http://SERVICE.%s.svc.cluster.local$request_uri", a.in.Namespace)

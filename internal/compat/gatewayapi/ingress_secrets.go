@@ -11,7 +11,7 @@ import (
 // reject reports an annotation that cannot be applied, and closes the Ingress if the annotation can protect it.
 func (a *annotations) reject(name, why string, args ...any) {
 	a.taken[name] = true
-	if !restricting.MatchString(name) {
+	if !restricting().MatchString(name) {
 		a.in.note(IngressDiffers, "UnsupportedAnnotation", "%s has no effect: %s", name, fmt.Sprintf(why, args...))
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/nginx"
 )
@@ -81,8 +82,8 @@ func (a *annotations) readSnippets() {
 }
 
 var (
-	addressRule = regexp.MustCompile(`(?m)^(?:[^#\n]*[;{}])?\s*(?:allow|deny)\s`)
-	denyAll     = regexp.MustCompile(`(?m)^(?:[^#\n]*;)?\s*deny\s+all\s*;`)
+	addressRule = lazy.Regexp(`(?m)^(?:[^#\n]*[;{}])?\s*(?:allow|deny)\s`)
+	denyAll     = lazy.Regexp(`(?m)^(?:[^#\n]*;)?\s*deny\s+all\s*;`)
 )
 
 // wantsAny reports whether either an allowed address or authentication is to admit a request.
@@ -93,7 +94,7 @@ func (a *annotations) wantsAny() bool {
 // adoptAllowlist makes `allow ...; deny all;` in a snippet without conditions the source range of the Ingress. Without `deny all`, the
 // allowed networks could include some that the snippet only fails to deny.
 func (a *annotations) adoptAllowlist() {
-	if len(a.locationSnippet) != 1 || a.access != nil || !denyAll.MatchString(a.values[locationSnippet]) {
+	if len(a.locationSnippet) != 1 || a.access != nil || !denyAll().MatchString(a.values[locationSnippet]) {
 		return
 	}
 	if s := a.locationSnippet[0]; len(s.access.GetAllow()) == 1 && len(s.access.GetDeny()) == 0 {
@@ -108,7 +109,7 @@ func (a *annotations) reportSnippets(h *ingressHost) {
 	if a.basic != nil && strings.Contains(strings.ToLower(own+server), "http_authorization") {
 		a.differs("A snippet", "basic authentication removes the Authorization header, so the backend does not receive it")
 	}
-	if a.wantsAny() && (!a.adopted && addressRule.MatchString(own) || addressRule.MatchString(server)) {
+	if a.wantsAny() && (!a.adopted && addressRule().MatchString(own) || addressRule().MatchString(server)) {
 		a.differs("satisfy", "clients must both authenticate and pass the allow and deny rules of snippets. Use allowlist-source-range")
 	}
 }
@@ -224,7 +225,7 @@ func convertSnippet(key snippetKey) *convertedSnippet {
 		if len(r.GetListeners()) == 1 {
 			s.scheme = schemes[r.GetListeners()[0]]
 		}
-		if endAnchor.MatchString(key.text) {
+		if endAnchor().MatchString(key.text) {
 			out.routes = append(out.routes, withFinalNewline(s)...)
 		} else {
 			out.routes = append(out.routes, s)
@@ -234,12 +235,12 @@ func convertSnippet(key snippetKey) *convertedSnippet {
 }
 
 // ownVariable matches a directive that sets a variable of ingress-nginx's template.
-var ownVariable = regexp.MustCompile(`(?i)^set\s+["']?\$(pass_access_scheme|pass_port|pass_server_port|best_http_host|req_id|proxy_host|` +
+var ownVariable = lazy.Regexp(`(?i)^set\s+["']?\$(pass_access_scheme|pass_port|pass_server_port|best_http_host|req_id|proxy_host|` +
 	`proxy_upstream_name|proxy_alternative_upstream_name)\b`)
 
 // tolerates reports whether a directive can be served, and records how its effect differs.
 func (s *convertedSnippet) tolerates(d *conversion.Directive) bool {
-	parts := ownVariable.FindStringSubmatch(d.Text)
+	parts := ownVariable().FindStringSubmatch(d.Text)
 	if parts != nil && !strings.Contains(snippetVariables, strings.TrimSuffix(d.Text, ";")+";") {
 		s.differences = append(s.differences, "setting $"+parts[1]+" does not change the forwarded request. Use proxy_set_header")
 		if strings.Contains(strings.ToLower(parts[1]), "upstream") {

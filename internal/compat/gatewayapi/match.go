@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lazy"
 )
 
 // A path prefix ranks by its length. The specification leaves the rank of expressions open.
@@ -40,7 +41,7 @@ type match struct {
 }
 
 // endsInWord matches the prefixes that a route matches by whole segments.
-var endsInWord = regexp.MustCompile(`^[\w/.~%-]*[A-Za-z0-9]$`)
+var endsInWord = lazy.Regexp(`^[\w/.~%-]*[A-Za-z0-9]$`)
 
 func (t *translator) convertMatch(f *field, grpc bool) *match {
 	m := &match{checker: t.checker, spec: f, conditions: &pb.RouteMatch{}}
@@ -66,11 +67,11 @@ func (t *translator) convertMatch(f *field, grpc bool) *match {
 	return m
 }
 
-var plainStart = regexp.MustCompile(`^/[\w/.~-]{0,512}`)
+var plainStart = lazy.Regexp(`^/[\w/.~-]{0,512}`)
 
 // closePath replaces a path that is not valid with its start, so that the closed route covers few other paths.
 func (m *match) closePath(start string) {
-	m.conditions, m.isPrefix, m.closed = &pb.RouteMatch{StartsWith: strings.TrimSuffix(plainStart.FindString(start), "/")}, false, true
+	m.conditions, m.isPrefix, m.closed = &pb.RouteMatch{StartsWith: strings.TrimSuffix(plainStart().FindString(start), "/")}, false, true
 	if !m.check(nil, m.conditions) {
 		m.conditions = &pb.RouteMatch{}
 	}
@@ -130,7 +131,7 @@ func (m *match) path(f *field) {
 	case "PathPrefix":
 		m.prefix, m.isPrefix = strings.TrimRight(value, "/"), true
 		m.rank = min(len(m.prefix), maxPath)
-		if m.prefix == "" || endsInWord.MatchString(m.prefix) {
+		if m.prefix == "" || endsInWord().MatchString(m.prefix) {
 			m.conditions.Prefix = m.prefix
 		} else {
 			m.conditions.Regex = regexp.QuoteMeta(m.prefix) + "(/.*)?"
@@ -209,7 +210,7 @@ func (m *match) changePath(f *field) (pathChange, bool) {
 	case !m.isPrefix:
 		f.manual("ReplacePrefixMatch requires a match of the type PathPrefix; correct the rule" + closed)
 		return pathChange{}, false
-	case m.conditions.GetRegex() == "" && (with == "" || endsInWord.MatchString(with)):
+	case m.conditions.GetRegex() == "" && (with == "" || endsInWord().MatchString(with)):
 		return pathChange{prefix: cmp.Or(with, "/")}, true
 	case with == "":
 		return pathChange{regex: old + "/?(.*)$", substitution: `/\1`}, true

@@ -4,18 +4,18 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 )
 
 // foreignAnnotation matches the annotations of other Ingress controllers than ingress-nginx.
-var foreignAnnotation = regexp.MustCompile(`^(?:[\w-]+\.ingress\.kubernetes\.io|nginx\.(?:org|com)|haproxy\.org|konghq\.com|higress\.io|` +
+var foreignAnnotation = lazy.Regexp(`^(?:[\w-]+\.ingress\.kubernetes\.io|nginx\.(?:org|com)|haproxy\.org|konghq\.com|higress\.io|` +
 	`haproxy-ingress\.github\.io|projectcontour\.io|ingress\.cilium\.io|networking\.gke\.io|k8s\.apisix\.apache\.org)/`)
 
-var objectName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
+var objectName = lazy.Regexp(`^[a-z0-9][a-z0-9.-]*$`)
 
 // Preview is what the controller would make of the Ingresses in some manifests.
 type Preview struct {
@@ -96,7 +96,7 @@ func indexIngresses(m *Manifests) (ingresses []*object, objects map[Reference]*o
 		case o.Kind != "Ingress" || version != ingressGroup+"/v1":
 			return nil, nil, fault.New(fault.Invalid, "%s: Kubernetes does not serve the kind %q in %q", o.root.at, o.Kind, version).
 				WithHint("use the kind Ingress in %s/v1", ingressGroup)
-		case !objectName.MatchString(o.Name):
+		case !objectName().MatchString(o.Name):
 			return nil, nil, fault.New(fault.Invalid, "%s: %q is not a valid name for an Ingress", o.root.at, o.Name)
 		case first != nil:
 			return nil, nil, fault.New(fault.Invalid, "%s: %s is already defined at %s", o.root.at, o, first.root.at).
@@ -138,7 +138,7 @@ func defaultClass(ingresses, all []*object) (largest string) {
 // noteForeignAnnotations reports what the controller does not look at, although the present one may depend on it.
 func noteForeignAnnotations(o *object, report *IngressReport) {
 	for _, f := range o.root.get("metadata", "annotations").entries() {
-		if foreignAnnotation.MatchString(f.key) && !strings.HasPrefix(f.key, "nginx.ingress.") {
+		if foreignAnnotation().MatchString(f.key) && !strings.HasPrefix(f.key, "nginx.ingress.") {
 			report.Verdict = max(report.Verdict, IngressDiffers)
 			report.Reasons = append(report.Reasons, Warning{
 				o.Reference, "ForeignAnnotation", f.key + " belongs to another controller, and has no effect even if it restricts access",

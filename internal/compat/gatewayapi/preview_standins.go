@@ -3,19 +3,19 @@ package gatewayapi
 import (
 	"encoding/base64"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"supercluster/internal/base/lazy"
 	"supercluster/internal/certs/tlsfiles"
 )
 
 // standInHash has the form of a password hash. No password is known for it.
 const standInHash = "$apr1$00000000$0000000000000000000000"
 
-var portInURL = regexp.MustCompile(`://[^/:]+:(\d{1,5})`)
+var portInURL = lazy.Regexp(`://[^/:]+:(\d{1,5})`)
 
 // standIns makes up valid objects for those that Ingresses refer to and their manifests lack.
 type standIns struct {
@@ -59,12 +59,12 @@ func (s *standIns) addBackend(o *object, f *field) {
 func (s *standIns) addAnnotations(o *object) {
 	values := map[string]string{}
 	for _, f := range o.root.get("metadata", "annotations").entries() {
-		if parts := nginxAnnotation.FindStringSubmatch(f.key); parts != nil {
+		if parts := nginxAnnotation().FindStringSubmatch(f.key); parts != nil {
 			values[parts[1]] = strings.TrimSpace(f.value())
 		}
 	}
 	for _, value := range values {
-		if parts := portInURL.FindStringSubmatch(value); parts != nil {
+		if parts := portInURL().FindStringSubmatch(value); parts != nil {
 			number, _ := strconv.ParseUint(parts[1], 10, 32) // it has five digits at most
 			s.anyService = append(s.anyService, uint32(number))
 		}

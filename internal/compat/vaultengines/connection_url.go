@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 )
 
 const (
@@ -23,11 +23,11 @@ var (
 
 	withoutPlaceholders = strings.NewReplacer(userPlaceholder, "", passwordPlaceholder, "")
 	// urlParts splits a URL into its scheme, its credentials with the @, its hosts, and the rest.
-	urlParts = regexp.MustCompile(`^((?i)postgres(?:ql)?://)([^/?#]*@)?([^/?#]*)(.*)$`)
+	urlParts = lazy.Regexp(`^((?i)postgres(?:ql)?://)([^/?#]*@)?([^/?#]*)(.*)$`)
 	// keywordPair matches the first pair of the form KEYWORD=VALUE, whose value can be in single quotes.
-	keywordPair   = regexp.MustCompile(`^\s*([\w.]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s'\\]|\\.)(?:[^\s\\]|\\.)*)|$)`)
-	escaped       = regexp.MustCompile(`\\(.)`)
-	parameterName = regexp.MustCompile(`^[A-Za-z_][\w.]{0,62}$`)
+	keywordPair   = lazy.Regexp(`^\s*([\w.]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s'\\]|\\.)(?:[^\s\\]|\\.)*)|$)`)
+	escaped       = lazy.Regexp(`\\(.)`)
+	parameterName = lazy.Regexp(`^[A-Za-z_][\w.]{0,62}$`)
 )
 
 // connectionString is a parsed connection_url.
@@ -50,7 +50,7 @@ func (c *Connection) SetURL(text string) (user, password string, err error) {
 		return "", "", fault.Field(urlField, "is %d bytes long, the limit is %d", len(text), maxURL)
 	}
 	parse := parseKeywords
-	if urlParts.MatchString(text) {
+	if urlParts().MatchString(text) {
 		parse = parseURL
 	}
 	parsed, err := parse(text)
@@ -65,7 +65,7 @@ func (c *Connection) SetURL(text string) (user, password string, err error) {
 }
 
 func (s *connectionString) set(name, value string) error {
-	if !parameterName.MatchString(name) {
+	if !parameterName().MatchString(name) {
 		return errURLForm
 	}
 	if name == "database" {
@@ -84,7 +84,7 @@ func (s *connectionString) set(name, value string) error {
 }
 
 func parseURL(text string) (*connectionString, error) {
-	parts := urlParts.FindStringSubmatch(withoutPlaceholders.Replace(text))
+	parts := urlParts().FindStringSubmatch(withoutPlaceholders.Replace(text))
 	u, err := url.Parse(parts[1] + parts[2] + "host" + parts[4]) // it rejects some lists of hosts
 	// A password with a slash would be read as the database.
 	if err != nil || u.Fragment != "" || strings.Contains(u.EscapedPath(), "@") {
@@ -126,11 +126,11 @@ func parseKeywords(text string) (*connectionString, error) {
 	s := &connectionString{values: map[string]string{}}
 	var names, pairs []string
 	for rest := text; len(pairs) == 0 || strings.TrimSpace(rest) != ""; {
-		pair := keywordPair.FindStringSubmatch(rest)
+		pair := keywordPair().FindStringSubmatch(rest)
 		if pair == nil {
 			return nil, errURLForm
 		}
-		if err := s.set(pair[1], withoutPlaceholders.Replace(escaped.ReplaceAllString(pair[2]+pair[3], "$1"))); err != nil {
+		if err := s.set(pair[1], withoutPlaceholders.Replace(escaped().ReplaceAllString(pair[2]+pair[3], "$1"))); err != nil {
 			return nil, err
 		}
 		names, pairs, rest = append(names, pair[1]), append(pairs, strings.TrimSpace(pair[0])), rest[len(pair[0]):]

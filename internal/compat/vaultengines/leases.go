@@ -6,12 +6,12 @@ import (
 	"crypto/rand"
 	"fmt"
 	"iter"
-	"regexp"
 	"strings"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -138,12 +138,13 @@ func (l *Lease) login(r *Role) rotation.Login {
 	return rotation.Login{Name: l.User, Expires: l.Expires.Add(passwordMargin), MustExpire: len(renew) == 0}
 }
 
-var notInLogin = regexp.MustCompile(`[^a-zA-Z0-9_-]`)
+var notInLogin = lazy.Regexp(`[^a-zA-Z0-9_-]`)
 
 // loginName has at most 63 bytes, none of which needs escaping in a statement.
 func loginName(caller, role string, now time.Time) string {
 	caller = caller[strings.LastIndexAny(caller, ":/")+1:]
-	return fmt.Sprintf("v-%.8s-%.16s-%s-%d", notInLogin.ReplaceAllString(caller, ""), notInLogin.ReplaceAllString(role, ""), newID(20), now.Unix())
+	return fmt.Sprintf("v-%.8s-%.16s-%s-%d", notInLogin().ReplaceAllString(caller, ""),
+		notInLogin().ReplaceAllString(role, ""), newID(20), now.Unix())
 }
 
 // Issue creates a login for a role. It returns its lease and its password. deadline is the latest end of the caller's token, or zero.

@@ -6,13 +6,13 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"iter"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -317,11 +317,11 @@ func (s *Space) propose(ctx context.Context, op record.Op) (record.Result, error
 // newID returns random lower-case letters and digits, at most 26.
 func newID(length int) string { return strings.ToLower(rand.Text()[:length]) }
 
-var validName = regexp.MustCompile(`^\w([\w.-]{0,126}\w)?$`)
+var validName = lazy.Regexp(`^\w([\w.-]{0,126}\w)?$`)
 
 // CheckName validates the name of a key, a connection or a role.
 func CheckName(name string) error {
-	if !validName.MatchString(name) {
+	if !validName().MatchString(name) {
 		return fault.Field("name", "must have 1 to 128 letters, digits, underscores, dots and hyphens, and must not begin or end with a dot or a hyphen")
 	}
 	return nil

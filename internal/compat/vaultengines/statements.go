@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/secrets/rotation"
 )
 
@@ -19,7 +20,7 @@ var (
 	passwordStatement = regexp.MustCompile(`^\s*(?i:ALTER\s+(?:USER|ROLE))\s+("\{\{(?:user)?name\}\}"|\{\{(?:user)?name\}\})(?i:\s+WITH)?` +
 		`(` + unlockOptions + `\s+(?i:(?:ENCRYPTED\s+)?PASSWORD)\s+'\{\{password\}\}'` + unlockOptions + `)[\s;]*$`)
 	// foldedName is a name that means the same without quotes.
-	foldedName = regexp.MustCompile(`^[a-z_][a-z0-9_$]*$`)
+	foldedName = lazy.Regexp(`^[a-z_][a-z0-9_$]*$`)
 )
 
 const unlockOptions = `(?i:\s+LOGIN|\s+VALID\s+UNTIL\s+'infinity')*`
@@ -34,7 +35,7 @@ func parseRotationStatements(field string, written []string, user string) (u rot
 		switch {
 		case parts == nil:
 			return u, fault.Field(field, `supports only the statement ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'`).WithHint("omit it")
-		case parts[1][0] != '"' && !foldedName.MatchString(user):
+		case parts[1][0] != '"' && !foldedName().MatchString(user):
 			return u, fault.Field(field, "must have the name in double quotes, because %.64q is not a lowercase identifier", user)
 		}
 		options := strings.ToUpper(parts[2])

@@ -96,7 +96,7 @@ func TestMechanisms_TestsShareOneRegion(t *testing.T) {
 	}
 }
 
-// An invalid pattern would otherwise panic only when an import first uses it.
+// An invalid pattern would otherwise panic only when it is first used.
 func TestLazyPatterns_Compile(t *testing.T) {
 	eachCall(t, "Regexp", func(path string, call *ast.CallExpr) {
 		if types.ExprString(call.Fun) != "lazy.Regexp" {

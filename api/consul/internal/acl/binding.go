@@ -3,13 +3,13 @@ package acl
 import (
 	"cmp"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/filter"
 	"supercluster/api/internal/logins"
+	"supercluster/internal/base/lazy"
 )
 
 // maxBindingRules limits the rules of one method, which each login evaluates and one transaction deletes.
@@ -24,7 +24,7 @@ const (
 	bindTemplate = "templated-policy"
 )
 
-var variable = regexp.MustCompile(`\$\{[^}]*\}`)
+var variable = lazy.Regexp(`\$\{[^}]*\}`)
 
 type bindingRule struct {
 	named
@@ -84,7 +84,7 @@ func (s subject) matches(selector string) (bool, error) {
 
 // interpolate replaces the variables in a text with their values in lowercase.
 func (s subject) interpolate(text string) (result string, err error) {
-	result = variable.ReplaceAllStringFunc(text, func(reference string) string {
+	result = variable().ReplaceAllStringFunc(text, func(reference string) string {
 		value, known := s.variables[strings.TrimSpace(reference[2:len(reference)-1])]
 		if !known {
 			err = invalid("invalid Binding Rule: the auth method has no variable %.64s", reference)
@@ -107,7 +107,7 @@ func (b *bindingRule) bind(realm *logins.Realm, s subject, region string, to *li
 		if b.BindType == bindPolicy {
 			f, list, form = policies, &to.Policies, policyName
 		}
-		if !form.MatchString(name) {
+		if !form().MatchString(name) {
 			return invalid("invalid Binding Rule: %.64q is not the name of a %s", name, f)
 		}
 		if id := f.idOf(realm, name); id != "" {

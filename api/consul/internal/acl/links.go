@@ -2,19 +2,19 @@ package acl
 
 import (
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
+	"supercluster/internal/base/lazy"
 	"supercluster/internal/compat/consulacl"
 )
 
 // maxLinks limits the policies, roles and identities of a token or a role, which bounds the work to compile it.
 const maxLinks = 256
 
-var identityName = regexp.MustCompile(`^[a-z0-9]([a-z0-9_-]{0,254}[a-z0-9])?$`)
+var identityName = lazy.Regexp(`^[a-z0-9]([a-z0-9_-]{0,254}[a-z0-9])?$`)
 
 // link refers to a policy or a role. It is stored without the name.
 type link struct{ ID, Name string }
@@ -65,7 +65,7 @@ func (t templatedPolicy) validate() error {
 	switch rules, named := consulacl.Template(t.TemplateName, ""); {
 	case rules == nil:
 		return invalid("There is no templated policy %.64q", t.TemplateName)
-	case named && !identityName.MatchString(t.TemplateVariables.name()):
+	case named && !identityName().MatchString(t.TemplateVariables.name()):
 		return invalid("The name %.64q for %s is invalid: use lowercase letters, digits, - and _", t.TemplateVariables.name(), t.TemplateName)
 	case slices.Contains(t.Datacenters, ""):
 		return invalid("The identity %q is missing its datacenter", t.TemplateVariables.name())

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/internal/logins"
+	"supercluster/internal/base/lazy"
 	"supercluster/registry/access"
 )
 
@@ -32,7 +32,7 @@ const (
 // reviewerKey is the secret in the Config of a Kubernetes method. It is stored encrypted, outside of the method.
 const reviewerKey = "ServiceAccountJWT"
 
-var methodName = regexp.MustCompile(`^[\w-]{1,128}$`)
+var methodName = lazy.Regexp(`^[\w-]{1,128}$`)
 
 type method struct {
 	Name, Type                              string
@@ -111,7 +111,7 @@ func (c *kubernetesConfig) cluster(tenantBound bool) *logins.Cluster {
 // validate also removes the secret from Config, and returns it.
 func (m *storedMethod) validate() (secret string, _ error) {
 	switch {
-	case !methodName.MatchString(m.Name):
+	case !methodName().MatchString(m.Name):
 		return "", invalid("Invalid Auth Method: the Name must have 1 to 128 letters, digits, - and _")
 	case max(len(m.Description), len(m.DisplayName)) > maxDescription:
 		return "", invalid("The description has more than %d bytes", maxDescription)

@@ -1,7 +1,6 @@
 package acl
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -9,6 +8,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/internal/logins"
+	"supercluster/internal/base/lazy"
 	"supercluster/internal/compat/consulacl"
 )
 
@@ -19,8 +19,8 @@ const (
 )
 
 var (
-	policyName = regexp.MustCompile(`^[\w-]+(/[\w-]+)?$`)
-	roleName   = regexp.MustCompile(`^[\w-]{1,256}$`)
+	policyName = lazy.Regexp(`^[\w-]+(/[\w-]+)?$`)
+	roleName   = lazy.Regexp(`^[\w-]{1,256}$`)
 )
 
 const maxPolicyName = 128
@@ -51,7 +51,7 @@ func builtinPolicy(id string) *policy {
 }
 
 func (a *api) preparePolicy(r *endpoint.Request, realm *logins.Realm, p, _ *policy) error {
-	if !policyName.MatchString(p.Name) || len(p.Name) > maxPolicyName || strings.HasPrefix(p.Name, "builtin/") {
+	if !policyName().MatchString(p.Name) || len(p.Name) > maxPolicyName || strings.HasPrefix(p.Name, "builtin/") {
 		return invalid("Invalid Policy: the Name must have up to %d letters, digits, - and _, with at most one /, and cannot start with builtin/", maxPolicyName)
 	}
 	parsed, err := consulacl.Parse(p.Rules)
@@ -88,7 +88,7 @@ type role struct {
 }
 
 func (a *api) prepareRole(r *endpoint.Request, realm *logins.Realm, next, _ *role) error {
-	if !roleName.MatchString(next.Name) {
+	if !roleName().MatchString(next.Name) {
 		return invalid("Invalid Role: the Name must have 1 to 256 letters, digits, - and _")
 	}
 	if len(next.Roles) > 0 {

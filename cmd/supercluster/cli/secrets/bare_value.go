@@ -2,7 +2,6 @@ package secrets
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -11,6 +10,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 )
 
 // Field names are not encrypted. A value that is given without a name and contains = would have its
@@ -18,41 +18,43 @@ import (
 
 var (
 	// plainName has no punctuation of passwords or URLs. Its second form is a key of .NET settings.
-	plainName = regexp.MustCompile(`^([\pL\pM\pN_./-]+|[A-Z]\w*(:[A-Z0-9]\w*)+)$`)
+	plainName = lazy.Regexp(`^([\pL\pM\pN_./-]+|[A-Z]\w*(:[A-Z0-9]\w*)+)$`)
 	// qualifiedName also has the punctuation of mail addresses and paths, and pairs of brackets.
-	qualifiedName = regexp.MustCompile(`^([\pL\pM\pN_./:@+, -]|\[[\pL\pN_.-]*\]|\([\pL\pN_. -]+\))+$`)
+	qualifiedName = lazy.Regexp(`^([\pL\pM\pN_./:@+, -]|\[[\pL\pN_.-]*\]|\([\pL\pN_. -]+\))+$`)
 	// loginAtHost finds USER:PASSWORD@HOST, and USER@HOST with a port, a path or options.
-	loginAtHost = regexp.MustCompile(`:.*@|.@.*[:/,(]`)
+	loginAtHost = lazy.Regexp(`:.*@|.@.*[:/,(]`)
 	// namePart finds the text between the punctuation of a name.
-	namePart = regexp.MustCompile(`[A-Za-z0-9]+`)
+	namePart = lazy.Regexp(`[A-Za-z0-9]+`)
 	// wordsName consists of words, in upper case, lower case or camel case.
-	wordsName = regexp.MustCompile(`^(([A-Z0-9]{0,20}|[a-z0-9]{0,20}|[A-Za-z][a-z]+([A-Z][a-z]{2,}|I[Dd]|UR[IL])*[0-9]?)([_./-]|$))+$`)
+	wordsName = lazy.Regexp(`^(([A-Z0-9]{0,20}|[a-z0-9]{0,20}|[A-Za-z][a-z]+([A-Z][a-z]{2,}|I[Dd]|UR[IL])*[0-9]?)([_./-]|$))+$`)
 	// numberedWords is camel case with numbers or an abbreviation, such as oauth2ClientSecret or S3AccessKey.
-	numberedWords = regexp.MustCompile(`^([a-z]+[_./-])*[A-Z]{0,4}[a-z]*([0-9]{1,3}[a-z]*)?([A-Z][a-z]{2,}[0-9]{0,3}|I[Dd]|UR[IL]|API)+$`)
+	numberedWords = lazy.Regexp(`^([a-z]+[_./-])*[A-Z]{0,4}[a-z]*([0-9]{1,3}[a-z]*)?([A-Z][a-z]{2,}[0-9]{0,3}|I[Dd]|UR[IL]|API)+$`)
 	// abbreviatedWords is camel case with abbreviations anywhere, such as myAWSSecretKey or ConnectionStrings__DefaultDB.
-	abbreviatedWords = regexp.MustCompile(`^(([a-z]{2,})?([A-Z]{1,8}[a-z]{3,}[0-9]?|Key|Api|App|Id|Ad|Db)+[A-Z]{0,4}([_./-]+|$))+$`)
+	abbreviatedWords = lazy.Regexp(`^(([a-z]{2,})?([A-Z]{1,8}[a-z]{3,}[0-9]?|Key|Api|App|Id|Ad|Db)+[A-Z]{0,4}([_./-]+|$))+$`)
 	// commonWord finds the words of field names that are too long to occur in random text.
-	commonWord = regexp.MustCompile(`(?i:secret|password|passphrase|token|client|private|public|access|tenant|connection|string|` +
+	commonWord = lazy.Regexp(`(?i:secret|password|passphrase|token|client|private|public|access|tenant|connection|string|` +
 		`credential|signing|webhook|account|database|encryption|certificate)|[Cc]ert|CERT|[Aa]uth|[Uu]ser|[Pp]ass|[Kk]ey$`)
 	// beforePadding finds Base64 or Base32 that has the length and the last character for a single =.
-	beforePadding = regexp.MustCompile(`(^|[/_-])([\w+/-]{4}){2,}[\w+/-]{2}[AEIMQUYcgkosw048]$`)
+	beforePadding = lazy.Regexp(`(^|[/_-])([\w+/-]{4}){2,}[\w+/-]{2}[AEIMQUYcgkosw048]$`)
 	// encodedEnd finds the Base64 or Base32 after a prefix, such as "base64:".
-	encodedEnd = regexp.MustCompile(`[A-Za-z0-9+/_-]{11,}$`)
+	encodedEnd = lazy.Regexp(`[A-Za-z0-9+/_-]{11,}$`)
 	// padded is Base64 or Base32 with padding.
-	padded = regexp.MustCompile(`^[A-Za-z0-9+/_-]{6,}=+$`)
+	padded = lazy.Regexp(`^[A-Za-z0-9+/_-]{6,}=+$`)
 	// scatteredDigits finds three separate numbers among letters, as in a generated token.
-	scatteredDigits = regexp.MustCompile(`([0-9]+[A-Za-z]+){2}[0-9]`)
+	scatteredDigits = lazy.Regexp(`([0-9]+[A-Za-z]+){2}[0-9]`)
 	// scatteredCapitals finds capitals after two runs of other characters that are too short for words.
-	scatteredCapitals = regexp.MustCompile(`([A-Z]+([a-z]|[a-z]?[0-9]+[a-z]?)){2}[A-Z]`)
+	scatteredCapitals = lazy.Regexp(`([A-Z]+([a-z]|[a-z]?[0-9]+[a-z]?)){2}[A-Z]`)
 )
 
-func isWords(name string) bool { return wordsName.MatchString(name) || numberedWords.MatchString(name) }
+func isWords(name string) bool {
+	return wordsName().MatchString(name) || numberedWords().MatchString(name)
+}
 
 // maxBesideWords is the length up to which the rest of a name with common words is taken for abbreviations and numbers.
 const maxBesideWords = 16
 
 func hasCommonWords(name string) bool {
-	rest := commonWord.ReplaceAllString(name, "")
+	rest := commonWord().ReplaceAllString(name, "")
 	return rest != name && len(rest) <= maxBesideWords
 }
 
@@ -62,20 +64,20 @@ func isEncoded(name, value string) bool {
 	case strings.Trim(value, "=") != "":
 		return false
 	case value != "":
-		return len(name) >= 11 || padded.MatchString(name+"=") && (len(name)+1+len(value))%4 == 0
+		return len(name) >= 11 || padded().MatchString(name+"=") && (len(name)+1+len(value))%4 == 0
 	}
-	end := encodedEnd.FindString(name)
-	if end == "" || isWords(end) || abbreviatedWords.MatchString(end) || hasCommonWords(end) {
+	end := encodedEnd().FindString(name)
+	if end == "" || isWords(end) || abbreviatedWords().MatchString(end) || hasCommonWords(end) {
 		return false
 	}
-	return beforePadding.MatchString(end) || scatteredCapitals.MatchString(end) || scatteredDigits.MatchString(end)
+	return beforePadding().MatchString(end) || scatteredCapitals().MatchString(end) || scatteredDigits().MatchString(end)
 }
 
 // isQualified reports whether a name consists of words, with punctuation as in ann@example.com, db:password or hosts[0].
 func isQualified(name string) bool {
-	isRandom := func(part string) bool { return !isWords(part) && !abbreviatedWords.MatchString(part) }
-	return qualifiedName.MatchString(name) && !loginAtHost.MatchString(name) &&
-		!slices.ContainsFunc(namePart.FindAllString(name, -1), isRandom)
+	isRandom := func(part string) bool { return !isWords(part) && !abbreviatedWords().MatchString(part) }
+	return qualifiedName().MatchString(name) && !loginAtHost().MatchString(name) &&
+		!slices.ContainsFunc(namePart().FindAllString(name, -1), isRandom)
 }
 
 // isValue reports whether an argument is clearly a value without a field name. The check is stricter if it
@@ -87,20 +89,20 @@ func (f field) isValue(only bool) bool {
 	case strings.Contains(f.name, "://"), f.origin == fromArgument && isEncoded(f.name, f.text):
 		return true
 	}
-	generated := len(f.name) >= 12 && scatteredDigits.MatchString(f.name) && scatteredCapitals.MatchString(f.name) && !isWords(f.name)
-	return only && (generated || !plainName.MatchString(f.name) && !isQualified(f.name))
+	generated := len(f.name) >= 12 && scatteredDigits().MatchString(f.name) && scatteredCapitals().MatchString(f.name) && !isWords(f.name)
+	return only && (generated || !plainName().MatchString(f.name) && !isQualified(f.name))
 }
 
 // mayBeValue is isValue for a guess that is too uncertain to reject the argument.
 func (f field) mayBeValue(only bool) bool {
 	switch {
-	case !f.mayBeMistaken() || numberedWords.MatchString(f.name):
+	case !f.mayBeMistaken() || numberedWords().MatchString(f.name):
 		return false
-	case only && (!plainName.MatchString(f.name) || len(f.name) >= 12 && scatteredDigits.MatchString(f.name)):
+	case only && (!plainName().MatchString(f.name) || len(f.name) >= 12 && scatteredDigits().MatchString(f.name)):
 		return true
 	}
 	mayBePadded := f.origin == fromArgument && f.text == "" && len(f.name) >= 11
-	return !wordsName.MatchString(f.name) && (scatteredCapitals.MatchString(f.name) || mayBePadded)
+	return !wordsName().MatchString(f.name) && (scatteredCapitals().MatchString(f.name) || mayBePadded)
 }
 
 // mayBeMistaken is false for FIELD=@FILE and FIELD=-, which no value resembles.

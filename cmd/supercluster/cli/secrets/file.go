@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 	"supercluster/internal/base/syntax"
 	"supercluster/internal/config"
 	"supercluster/registry/secretspec"
@@ -77,7 +77,7 @@ func readLimited(a *cli.App, path string) ([]byte, error) {
 }
 
 // documentStart matches a text whose first line, after any comments, begins JSON or YAML.
-var documentStart = regexp.MustCompile(`^(\s*#[^\r\n]*[\r\n])*\s*([{\["'%]|---|[^\s=#][^\r\n=]*:(\s|$))`)
+var documentStart = lazy.Regexp(`^(\s*#[^\r\n]*[\r\n])*\s*([{\["'%]|---|[^\s=#][^\r\n=]*:(\s|$))`)
 
 // parseFieldFile selects the format by the extension of the file, or else by its first line.
 func parseFieldFile(path string, data []byte) (*fieldFile, error) {
@@ -87,7 +87,7 @@ func parseFieldFile(path string, data []byte) (*fieldFile, error) {
 	}
 	f := &fieldFile{value: &pb.SecretValue{}, lines: map[string]int{}}
 	switch ext := strings.ToLower(filepath.Ext(path)); {
-	case ext == ".json", ext == ".yaml", ext == ".yml", ext != ".env" && documentStart.Match(text):
+	case ext == ".json", ext == ".yaml", ext == ".yml", ext != ".env" && documentStart().Match(text):
 		err = f.parseDocument(text)
 	default:
 		err = f.parseEnv(string(text))
@@ -155,7 +155,7 @@ func (f *fieldFile) parseDocument(text []byte) error {
 }
 
 // emptyTag matches a line whose value starts with the tag "!", which leaves no trace in its node.
-var emptyTag = regexp.MustCompile(`^[^:#]*:\s+!\s`)
+var emptyTag = lazy.Regexp(`^[^:#]*:\s+!\s`)
 
 // warnOfSyntax warns of the unquoted values of which YAML has probably taken a part for syntax.
 func (f *fieldFile) warnOfSyntax(root *yaml.Node, text []byte) {
@@ -177,7 +177,7 @@ func (f *fieldFile) warnOfSyntax(root *yaml.Node, text []byte) {
 		case isOmitted(n): // addNode has warned
 		case n.Kind == yaml.ScalarNode && n.Anchor != "" && uses[n] == 1:
 			f.warn(n.Line, "the first word is a YAML anchor, and is not stored; quote a value that starts with &")
-		case root.Style&yaml.FlowStyle == 0 && n.Line > 0 && n.Line <= len(lines) && emptyTag.MatchString(lines[n.Line-1]):
+		case root.Style&yaml.FlowStyle == 0 && n.Line > 0 && n.Line <= len(lines) && emptyTag().MatchString(lines[n.Line-1]):
 			f.warn(n.Line, "the first character is a YAML tag, and is not stored; quote a value that starts with !")
 		case isFlow && (slices.ContainsFunc(n.Content, isOmitted) || len(n.Content) == 1 && isUnquoted(n.Content[0])):
 			f.warn(n.Line, "the value is a YAML map or list, and is stored as JSON; quote a text that starts with { or [")

@@ -1,17 +1,17 @@
 package secrets
 
 import (
-	"regexp"
 	"strings"
 
+	"supercluster/internal/base/lazy"
 	"supercluster/internal/base/syntax"
 )
 
 var (
-	envAssignment = regexp.MustCompile(`^[ \t]*(?:export[ \t]+)?([\pL\pN_.-]+)[ \t]*=`)
-	envQuoted     = regexp.MustCompile(`^[ \t]*("(?:[^"\\]|\\(?s:.))*"|'[^']*')[ \t]*(?:#.*)?(?:\n|$)`)
-	envComment    = regexp.MustCompile(`[ \t]#.*`)
-	envVariable   = regexp.MustCompile(`(^|[^\\])\$[{(A-Za-z_]`)
+	envAssignment = lazy.Regexp(`^[ \t]*(?:export[ \t]+)?([\pL\pN_.-]+)[ \t]*=`)
+	envQuoted     = lazy.Regexp(`^[ \t]*("(?:[^"\\]|\\(?s:.))*"|'[^']*')[ \t]*(?:#.*)?(?:\n|$)`)
+	envComment    = lazy.Regexp(`[ \t]#.*`)
+	envVariable   = lazy.Regexp(`(^|[^\\])\$[{(A-Za-z_]`)
 	envEscapes    = strings.NewReplacer(`\n`, "\n", `\r`, "\r", `\t`, "\t", `\"`, `"`, `\\`, `\`, `\$`, `$`)
 )
 
@@ -35,11 +35,11 @@ func (f *fieldFile) parseEnvEntry(line int, text string) (rest string, err error
 	if trimmed := strings.TrimSpace(first); trimmed == "" || trimmed[0] == '#' {
 		return rest, nil
 	}
-	m := envAssignment.FindStringSubmatch(first)
+	m := envAssignment().FindStringSubmatch(first)
 	if m == nil {
 		return "", lineError(line, "expected NAME=VALUE: quote a value that has several lines, or use FIELD=@FILE to store a whole file")
 	}
-	name, value := m[1], strings.Trim(envComment.ReplaceAllString(first[len(m[0]):], ""), " \t")
+	name, value := m[1], strings.Trim(envComment().ReplaceAllString(first[len(m[0]):], ""), " \t")
 	switch {
 	case isEncoded(name, value):
 		return "", lineError(line, `this looks like a value without a field name: use FIELD=@FILE to store a whole file, or NAME="" for an empty value`)
@@ -49,7 +49,7 @@ func (f *fieldFile) parseEnvEntry(line int, text string) (rest string, err error
 		f.noteVariables(line, value)
 		return rest, f.add(line, name, value)
 	}
-	quoted := envQuoted.FindStringSubmatch(text[len(m[0]):])
+	quoted := envQuoted().FindStringSubmatch(text[len(m[0]):])
 	if quoted == nil {
 		return "", lineError(line, "the closing quote is missing, or text follows it")
 	}
@@ -61,7 +61,7 @@ func (f *fieldFile) parseEnvEntry(line int, text string) (rest string, err error
 }
 
 func (f *fieldFile) noteVariables(line int, value string) {
-	if envVariable.MatchString(value) {
+	if envVariable().MatchString(value) {
 		f.warn(line, "variables are not expanded, so $ is stored as written; use single quotes if that is intended")
 	}
 }

@@ -2,7 +2,6 @@ package secrets
 
 import (
 	"errors"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lazy"
 )
 
 // flagError reports a flag that cannot be parsed. Unlike other commands it does not quote the
@@ -38,11 +38,11 @@ func flagError(cmd *cobra.Command, err error) error {
 	return &e
 }
 
-var commandWord = regexp.MustCompile(`^[a-z]{1,10}$`)
+var commandWord = lazy.Regexp(`^[a-z]{1,10}$`)
 
 // knownCommand rejects an unknown subcommand. It quotes only a word that looks like a command.
 func knownCommand(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 || commandWord.MatchString(args[0]) {
+	if len(args) == 0 || commandWord().MatchString(args[0]) {
 		return cli.UnknownCommand(cmd, args)
 	}
 	return fault.New(fault.Invalid, "unknown command for %q", cmd.CommandPath()).WithHint("run `%s --help` to list the commands", cmd.CommandPath())

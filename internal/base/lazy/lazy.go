@@ -1,4 +1,4 @@
-// Package lazy compiles the patterns of the importers on first use, so that other commands do not pay
+// Package lazy compiles patterns on first use, so that other commands, and every sidecar, do not pay
 // for them at startup. It is safe for concurrent use.
 package lazy
 
