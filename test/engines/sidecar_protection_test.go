@@ -56,7 +56,8 @@ func TestSidecar_RandomIntentionsDecideConnections(t *testing.T) {
 		policy := intention.For(m.r.View(), m.ca.Trust(), registry.ServiceOf("", "", "db")).ForConnections()
 		for _, c := range callers {
 			want := policy.Decide(c.id, nil).Allowed
-			if outcomes[want]++; want { // a caller that stalls before its handshake counts as plaintext
+			outcomes[want]++
+			if want { // a caller that stalls before its handshake counts as plaintext
 				wait.For(t, patience, fmt.Sprintf("round %d allows %q", round, c.id), c.greeted)
 			} else if c.greeted() {
 				t.Fatalf("round %d does not deny %q: %+v", round, c.id, policy)
@@ -144,7 +145,8 @@ func TestSidecar_FollowsARotation(t *testing.T) {
 		_, err := renewed.conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots})
 		return err == nil
 	})
-	if old.expect(true, "GET /"); old.dials != 1 || load.Failed.Load() > 0 {
+	old.expect(true, "GET /")
+	if old.dials != 1 || load.Failed.Load() > 0 {
 		t.Errorf("the rotation closed a connection, or failed %d requests: %s", load.Failed.Load(), load.First)
 	}
 	wait.For(t, patience, "the old root is rejected", func() bool { old.hangUp(); return old.status("GET /") == 0 })
@@ -163,11 +165,13 @@ func TestBuiltinSidecars_ADenyClosesOnlyItsCaller(t *testing.T) {
 	}
 	open := func(c *meshCaller) bool { return c.exchange("ping\n", "ping\n") }
 	m.Intend("job", "job", "db", intention.Deny)
-	if wait.For(t, patience, "the denied connection ends", func() bool { return !open(job) }); !open(web) || !open(plain) {
+	wait.For(t, patience, "the denied connection ends", func() bool { return !open(job) })
+	if !open(web) || !open(plain) {
 		t.Fatal("the deny closed the connection of another caller")
 	}
 	m.SetMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
-	if wait.For(t, patience, "the plaintext connection ends", func() bool { return !open(plain) }); !open(web) {
+	wait.For(t, patience, "the plaintext connection ends", func() bool { return !open(plain) })
+	if !open(web) {
 		t.Fatal("strict mode closed a connection with mutual TLS")
 	}
 	m.protectDB(`deny {clients: "127.0.0.1"}`)
@@ -198,7 +202,8 @@ func TestBuiltinSidecars_PlaintextThatStartsLikeTLS(t *testing.T) {
 	m := newMeshRig(t)
 	plain := m.callerAs(t, m.serveTCP(t), workload.Name{})
 	for _, text := range []string{"\x16\x01\x00\x00\n", "\x16\x03\x01\x00\x04text\n", "\n"} {
-		if plain.dial(); !plain.exchange(text, "hello\n") || !plain.exchange("", text) {
+		plain.dial()
+		if !plain.exchange(text, "hello\n") || !plain.exchange("", text) {
 			t.Errorf("%q did not reach the application", text)
 		}
 	}

@@ -119,7 +119,8 @@ func testSidecar_VanishedCallerIsNoticed(t *testing.T) {
 	db, kinds := m.serve("db", portOf(l)), []string{"silent\n", "sending\n"}
 	for _, kind := range kinds {
 		c := m.callerAs(t, db.listen, rigName("web"))
-		if c.dial(); !c.exchange(kind, kind) {
+		c.dial()
+		if !c.exchange(kind, kind) {
 			t.Fatal("the application did not respond")
 		}
 		vanish(t, c.conn.(*tls.Conn).NetConn())

@@ -13,7 +13,8 @@ func BuiltinGatewayAccess(p ir.Policies, applied *pb.Access, forgeable bool) *pb
 	repeated := &pb.BuiltinAccessLevel{LiteralPaths: applied.GetLiteralPaths(), Client: pb.BuiltinAccessLevel_CLIENT_OF_GATEWAY}
 	paths := slices.DeleteFunc(slices.Clone(applied.GetDeny()), func(r *pb.AccessRule) bool { return !hasPaths(r) })
 	repeated.Deny = builtinAccessRules(paths, identity{})
-	if repeated.Restricted = slices.ContainsFunc(applied.GetAllow(), hasPaths); repeated.GetRestricted() {
+	repeated.Restricted = slices.ContainsFunc(applied.GetAllow(), hasPaths)
+	if repeated.GetRestricted() {
 		repeated.Allow = builtinAccessRules(withoutCredentials(applied, forgeable).GetAllow(), identity{})
 	}
 	out := &pb.BuiltinAccess{}

@@ -83,7 +83,8 @@ func (i *Instance) builtinPort(p Port) *pb.BuiltinInboundPort {
 		m.GrpcCluster = calls
 	}
 	m.Intentions = i.Policy.Message()
-	if m.Unavailable = resources.BuiltinRefusal(ir.InboundPolicies(i.access).Access.GetLevels()); m.GetUnavailable() == "" {
+	m.Unavailable = resources.BuiltinRefusal(ir.InboundPolicies(i.access).Access.GetLevels())
+	if m.GetUnavailable() == "" {
 		m.Access = i.builtinRequestAccess()
 	}
 	return m

@@ -61,7 +61,8 @@ func New(m *pb.BuiltinInbound, env Env) (*Ports, error) {
 			l.Release()
 			return nil, fmt.Errorf("a port of service %s: %w", source.GetService(), err)
 		}
-		if l.all = append(l.all, p); p.GetFallback() {
+		l.all = append(l.all, p)
+		if p.GetFallback() {
 			l.fallback = cmp.Or(l.fallback, p)
 		}
 	}

@@ -39,7 +39,8 @@ func (v *Verdict) Allowed() bool { return v.count.Outcome != sidecar.Denied }
 // BeginRequest counts a request as open. FinishRequest must follow.
 func (v *Verdict) BeginRequest(r *message.Request) {
 	r.Route = &v.route
-	if v.calls.Begin(r.Start); v.Allowed() {
+	v.calls.Begin(r.Start)
+	if v.Allowed() {
 		v.caller.active.Add(1)
 	}
 	if v.count.Outcome != sidecar.Allowed {

@@ -67,7 +67,8 @@ func (c *conn) prepareInbound(raw net.Conn) (stream net.Conn, consumed []byte) {
 		return nil, nil
 	}
 	c.caller, c.passed, stream = inbound.NewCaller(&c.info, target, port), port.TCP(), raw
-	if c.info.Caller = c.caller; !c.passed {
+	c.info.Caller = c.caller
+	if !c.passed {
 		stream = c.transport.(net.Conn)
 	}
 	if len(consumed) > 0 && (mutual || !c.passed) {
@@ -150,12 +151,16 @@ func (c *conn) identify(transport net.Conn, port *inbound.Port) net.Conn {
 	return secure
 }
 
-// grant returns what the current listener of its port lets a caller do, or nil.
+// grant returns what the latest version of its listener lets a caller do, or nil. A draining port does not have that version.
 func (c *conn) grant() *inbound.Grant {
-	if ports := c.port.current.Load().inbound; ports != nil {
-		return ports.Grant(c.caller)
+	l := c.port.current.Load()
+	if latest, ok := c.port.set.latest.Load(l.name); ok {
+		l = latest.(*settings)
 	}
-	return nil
+	if l.inbound == nil {
+		return nil
+	}
+	return l.inbound.Grant(c.caller)
 }
 
 // admitsCaller is admits for a sidecar. A denied caller keeps an HTTP connection, to receive status 403 for its next

@@ -13,6 +13,11 @@ func TestInbound_APolicyThatCannotBeReadClosesThePort(t *testing.T) {
 		"an unknown field of a rule": func(p *pb.BuiltinInboundPort) {
 			p.GetIntentions().GetRules()[0].ProtoReflect().SetUnknown([]byte{0xf8, 0x07, 1})
 		},
+		"an unknown field of an access policy": func(p *pb.BuiltinInboundPort) {
+			level := &pb.BuiltinAccessLevel{}
+			level.ProtoReflect().SetUnknown([]byte{0xf8, 0x07, 1})
+			p.Access = []*pb.BuiltinCallerAccess{{Requests: &pb.BuiltinAccess{Levels: []*pb.BuiltinAccessLevel{level}}}}
+		},
 		"an unknown action": func(p *pb.BuiltinInboundPort) { p.GetIntentions().GetRules()[0].Action = 99 },
 		"no action":         func(p *pb.BuiltinInboundPort) { p.GetIntentions().GetRules()[0].Action = 0 },
 		"an invalid expression": func(p *pb.BuiltinInboundPort) {

@@ -155,7 +155,8 @@ func (p *port) finish(removed bool) {
 		context.AfterFunc(p.alive, func() { timer.Stop() })
 	}
 	if p.current.Load().inbound != nil {
-		if p.seal(); removed {
+		p.seal()
+		if removed {
 			abortAfter(inboundDrain)
 		}
 	} else if removed {

@@ -163,14 +163,18 @@ func describeCaller(r *message.Request, caller *inbound.Caller) {
 	if caller.ID == "" {
 		forbidden = forbiddenInPlaintext
 	}
-	if r.Header = slices.DeleteFunc(r.Header, forbidden); r.MayHaveTrailers() {
+	r.Header = slices.DeleteFunc(r.Header, forbidden)
+	if r.MayHaveTrailers() {
 		r.DropTrailers(forbidden)
 	}
 	if caller.ID == "" {
 		appendHop(r, caller.Address)
 		r.Header.Add(forwardedProto, "http")
 		r.Header.Add(externalAddress, caller.Address)
-	} else if r.Header.Add(forwardedCert, caller.Identity); r.Header.Get(forwardedProto) == "" {
+	} else {
+		r.Header.Add(forwardedCert, caller.Identity)
+	}
+	if r.Header.Get(forwardedProto) == "" {
 		r.Header.Set(forwardedProto, "https")
 	}
 	if r.Header.Get(requestID) == "" {

@@ -73,7 +73,8 @@ func (c *Calls) End(start time.Time, failed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	*c.inFlight(start)--
-	if c.buckets[bucket]++; failed {
+	c.buckets[bucket]++
+	if failed {
 		c.failures++
 	}
 }
@@ -100,7 +101,8 @@ func (r *Registry) reportCalls(out *report) {
 func (c *Calls) report(out *report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now := time.Now(); c.count.Outcome != sidecar.Denied {
+	now := time.Now()
+	if c.count.Outcome != sidecar.Denied {
 		// Servers expect an open call to be counted once in each interval.
 		intervals := max(1, math.Round(float64(now.Sub(cmp.Or(c.reported, now)))/float64(sidecar.OpenInterval)))
 		out.counter(c.open, uint64(float64(c.old)*intervals))

@@ -73,7 +73,8 @@ func (l *level) clientsOf(r *message.Request) (client, other netip.Addr) {
 	}
 	text, _ := r.Header.Lookup(ir.GatewayClient)
 	other, _ = netip.ParseAddr(text)
-	if other = other.Unmap().WithZone(""); l.GetClient() == pb.BuiltinAccessLevel_CLIENT_OF_GATEWAY {
+	other = other.Unmap().WithZone("")
+	if l.GetClient() == pb.BuiltinAccessLevel_CLIENT_OF_GATEWAY {
 		return other, other
 	}
 	return client, other
