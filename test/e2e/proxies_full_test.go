@@ -44,10 +44,16 @@ supercluster region retire dc1 --to dc2 --dry-run
 
 // A gateway and two sidecars move to dc2 without a failed request. The retirement of dc1 names the sidecars while they are there.
 func TestMeshOutlivesItsRegion(t *testing.T) {
+	for _, engine := range []string{"envoy", "builtin"} {
+		t.Run(engine, func(t *testing.T) { testMeshOutlivesItsRegion(t, engine) })
+	}
+}
+
+func testMeshOutlivesItsRegion(t *testing.T, engine string) {
 	run(t, "dev --regions 2", `set +x
 export PATH="$PWD/bin:$PWD/.tools/bin:$PATH"
 dc1=127.0.0.1:8502 dc2=127.0.0.1:8512
-proxy() { exec supercluster proxy run "$@" --server dc1=$dc1,dc2=$dc2; }
+proxy() { exec supercluster proxy run "$@" --engine `+engine+` --server dc1=$dc1,dc2=$dc2; }
 calls() { curl -fso /dev/null -H "Host: $1" http://127.0.0.1:$2/; }
 
 python3 -m http.server 9001 -b 127.0.0.1 -d bin 2> /dev/null &

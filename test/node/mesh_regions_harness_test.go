@@ -19,6 +19,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"supercluster/internal/protocol/devmode"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testcli"
 	"supercluster/internal/testutil/wait"
@@ -83,9 +84,18 @@ func awaitText(t *testing.T, want string, get func() string) {
 	}
 }
 
-// envoy starts an Envoy with the arguments of `proxy bootstrap`, and returns a function that kills it.
+// envoy starts an Envoy with the arguments of `proxy bootstrap`, and returns a function that kills it. In a subtest whose name
+// has "builtin-" and the region's name, it starts the built-in proxy instead.
 func (r meshRegion) envoy(format string, args ...any) (kill func()) {
 	r.t.Helper()
+	if strings.Contains(r.t.Name(), "builtin-"+r.Config.Region) {
+		line := fmt.Sprintf("proxy run "+format, args...) + " --engine builtin --server " + r.Config.Listen.GRPC
+		p, err := procs.GroupFor(r.t).Start("proxy", append([]string{need.Server(r.t)}, strings.Fields(line)...)...)
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		return func() { _ = p.Kill() }
+	}
 	p := procs.RunEnvoy(r.t, envoyBinary(), r.do("proxy bootstrap "+format, args...))
 	return func() { _ = p.Kill() }
 }

@@ -77,7 +77,9 @@ func (m *twoMeshes) partition(cut bool) {
 	}
 }
 
-func TestMeshRegions_Gateways(t *testing.T) {
+func TestMeshRegions_Gateways(t *testing.T) { testMeshGateways(t) }
+
+func testMeshGateways(t *testing.T) {
 	tcpPort := meshRegion{t: t}.port()
 	m := startTwoMeshes(t, fmt.Sprintf("--upstream cache=%d", tcpPort))
 	dc1, dc2 := m.dc1, m.dc2

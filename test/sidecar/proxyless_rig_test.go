@@ -22,7 +22,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/xds"
 
-	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 )
@@ -69,17 +68,6 @@ func (u *user) freePort() string {
 	ports, err := procs.FreePorts(1)
 	u.must(err)
 	return strconv.Itoa(ports[0])
-}
-
-// envoy starts a sidecar, and waits until it listens on a port.
-func (u *user) envoy(id, port string, flags ...string) {
-	u.t.Helper()
-	path := need.Program(u.t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
-	procs.RunEnvoy(u.t, path, u.bootstrap(append([]string{id}, flags...)...))
-	u.until("Envoy to listen", func() bool {
-		conn, err := net.Dial("tcp", "127.0.0.1:"+port)
-		return err == nil && conn.Close() == nil
-	})
 }
 
 type grpcServer interface {

@@ -70,10 +70,12 @@ func TestProxyless_TwoRegions(t *testing.T) {
 	if r := dc1.reaches(codes.OK, conn); r.id != dc2.leaf("db").URIs[0].String() || r.port != port {
 		t.Errorf("the call went to %+v", r)
 	}
-	gateway := dc2.freePort()
-	dc2.envoy("gateway", gateway, "--mesh-gateway", "--listen", "127.0.0.1:"+gateway)
-	dc2.registerAt("supercluster-mesh-gateway", "gateway", gateway)
-	dc1.until("a call through the mesh gateway", func() bool { r := check(conn); return r.err == nil && r.port == gateway })
+	for _, engine := range []string{envoy, builtin} {
+		gateway := dc2.freePort()
+		dc2.sidecar(engine, engine, "--mesh-gateway --listen 127.0.0.1:%s", gateway)
+		dc2.registerAt("supercluster-mesh-gateway", "gateway", gateway)
+		dc1.until("a call through the mesh gateway", func() bool { r := check(conn); return r.err == nil && r.port == gateway })
+	}
 	dc1.apply("{kind: intention, name: web-db, source: web@dc1, destination: db, action: deny}")
 	dc1.reaches(codes.PermissionDenied, conn)
 }

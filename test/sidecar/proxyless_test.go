@@ -178,13 +178,20 @@ func TestProxyless_JoinsTheMeshWithoutAFailedCall(t *testing.T) {
 }
 
 func TestProxyless_WithSidecars(t *testing.T) {
-	u := newUser(t)
+	t.Parallel()
+	for _, engine := range []string{envoy, builtin} {
+		t.Run(engine, func(t *testing.T) { testProxylessWithSidecar(newUser(t), engine) })
+	}
+}
+
+func testProxylessWithSidecar(u *user, engine string) {
+	t := u.t
 	u.apply("{kind: service, name: db, protocol: grpc}\n---\n{kind: service, name: cart, protocol: grpc}")
 	sidecar, listen := u.freePort(), u.freePort()
 	u.registerAt("cart", "cart-1", u.plainServer(), "--sidecar-port", sidecar, "--named-port", "admin="+u.plainServer())
 	db := u.join("db")
 	u.registerAt("db", "db-1", u.serveGRPC(u.xdsServer(db), "tcp", "127.0.0.1:0"), "--proxyless")
-	u.envoy("cart-1", sidecar, "--service", "cart", "--instance", "cart-1", "--listen", "127.0.0.1:"+listen)
+	u.sidecar(engine, "cart-1", "--service cart --instance cart-1 --listen 127.0.0.1:%s", listen)
 
 	toCart, toDB := u.dial(db, "cart", ""), u.connect("127.0.0.1:"+listen, grpc.WithAuthority("db"))
 	if r := u.reaches(codes.OK, toCart); r.port != sidecar || !strings.HasSuffix(r.id, "/service/cart") {

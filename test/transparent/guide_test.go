@@ -42,7 +42,7 @@ func (g hostGuide) startUnits(h *host, replacements ...string) {
 		return strings.NewReplacer(replacements...).Replace(line)
 	}
 	h.sh("chown %d *.token; %s", proxyUID, command("redirect"))
-	g.awaitReady(h.start(netns.AsUser(proxyUID, strings.Fields(command("sidecar")+" --timeout 1m")...)...))
+	g.awaitReady(h.start(netns.AsUser(proxyUID, strings.Fields(command("sidecar")+" --timeout 1m --engine "+g.engines.others)...)...))
 }
 
 // calls starts a resolver on a host, and returns a function for each call in the guide.
@@ -58,8 +58,10 @@ func (g hostGuide) calls(h *host) (calls []func() string) {
 	return calls
 }
 
-func TestGuide_LinuxHosts(t *testing.T) {
-	r := newRig(t)
+func TestGuide_LinuxHosts(t *testing.T) { onEachEngine(t, testGuideLinuxHosts) }
+
+func testGuideLinuxHosts(r *rig) {
+	t := r.t
 	need.Program(t, "apt-get install curl", "curl")
 	need.Program(t, "apt-get install dnsmasq-base", "dnsmasq", "/usr/sbin/dnsmasq")
 	page, err := os.ReadFile("../../docs/traffic/transparent-proxying.md")

@@ -8,14 +8,17 @@ import (
 )
 
 func TestInbound_WithoutInstanceOrIPv6(t *testing.T) {
-	r := newRig(t)
+	onEachEngine(t, testInboundWithoutInstanceOrIPv6)
+}
+
+func testInboundWithoutInstanceOrIPv6(r *rig) {
 	dc := r.newRegion("dc1")
 	db, peer := dc.newHost(), r.bareHost()
 	db.sh("ip -6 address flush scope global; ip -6 address flush dev lo")
 	db.serveTCP(db.at4(25), "job")
 	proxy := db.sidecar("db-1", "db", "--", "--drain-time-s", "1", "--file-flush-interval-msec", "100")
 	closedBy := func(change func(), logged string) {
-		t.Helper()
+		r.t.Helper()
 		var conn net.Conn
 		r.await("^job$", func() string { conn = peer.openConnection(db.at4(25)); return readWord(conn) })
 		change()

@@ -59,8 +59,9 @@ const (
 	inboundStrict = `{kind: mesh, name: db, target: {kind: service, name: db}, mtls: strict}`
 )
 
-func TestInbound_Registered(t *testing.T) {
-	r := newRig(t)
+func TestInbound_Registered(t *testing.T) { onEachPair(t, testInboundRegistered) }
+
+func testInboundRegistered(r *rig) {
 	dc := r.newRegion("dc1")
 	db, web := dc.newHost(), dc.newHost()
 	db.serve(":8080", http.HandlerFunc(showCaller))

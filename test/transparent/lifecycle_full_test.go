@@ -30,9 +30,10 @@ func TestLifecycle_Edge(t *testing.T) {
 	}
 }
 
-// The token of a sidecar cannot read the instance, so only Envoy knows the port.
-func TestLifecycle_SidecarPortInUse(t *testing.T) {
-	r := newRig(t)
+// The token of a sidecar cannot read the instance, so only the proxy knows the port.
+func TestLifecycle_SidecarPortInUse(t *testing.T) { onEachEngine(t, testLifecycleSidecarPortInUse) }
+
+func testLifecycleSidecarPortInUse(r *rig) {
 	dc := r.newRegion("dc1")
 	h := dc.newHost()
 	h.serveTCP(h.at4(15008), "other")
@@ -41,8 +42,9 @@ func TestLifecycle_SidecarPortInUse(t *testing.T) {
 	r.await("^503 .*already in use", h.get("127.0.0.1:15021/ready"))
 }
 
-func TestLifecycle_WithoutLeader(t *testing.T) {
-	r := newRig(t)
+func TestLifecycle_WithoutLeader(t *testing.T) { onEachEngine(t, testLifecycleWithoutLeader) }
+
+func testLifecycleWithoutLeader(r *rig) {
 	r.must(r.newRegion("dc1").server.Kill()) // only its keys are used
 	nodes := []*region{{host: r.bareHost()}, {host: r.bareHost()}, {host: r.bareHost()}}
 	members := fmt.Sprintf("n0: %q, n1: %q, n2: %q", nodes[0].at4(8501), nodes[1].at4(8501), nodes[2].at4(8501))
@@ -66,9 +68,7 @@ func TestLifecycle_WithoutLeader(t *testing.T) {
 	servers := nodes[0].at4(8502) + "," + nodes[1].at4(8502) + "," + dc.at4(8502)
 	dc.newHost().sidecar("web-1", "web", "--instance", "web-1", "-n", "default", "--status-listen", ":15021", "--server", servers)
 	r.awaitReady(dc.newHost().startProxy("web-1", "web", "--instance", "unregistered", "--status-listen", ":15021"))
-	for _, engine := range []string{"envoy", "builtin"} {
-		edge := dc.newHost()
-		edge.env = dc.env
-		r.awaitReady(edge.start("supercluster", "proxy", "run", engine, "--engine", engine, "--listen", "127.0.0.1:80", "--server", servers))
-	}
+	edge := dc.newHost()
+	edge.env = dc.env
+	r.awaitReady(edge.start("supercluster", "proxy", "run", "edge", "--engine", r.engines.others, "--listen", "127.0.0.1:80", "--server", servers))
 }

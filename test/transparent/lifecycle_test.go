@@ -14,8 +14,9 @@ import (
 )
 
 // The sidecar goes through the life of a pod that starts before the controller has written its records.
-func TestLifecycle_Sidecar(t *testing.T) {
-	r := newRig(t)
+func TestLifecycle_Sidecar(t *testing.T) { onEachEngine(t, testLifecycleSidecar) }
+
+func testLifecycleSidecar(r *rig) {
 	dc := r.newRegion("dc1")
 	pod, node := dc.newHost(), r.bareHost()
 	status := func(path string) func() string { return node.get(pod.at4(15021) + path) }
@@ -25,6 +26,7 @@ func TestLifecycle_Sidecar(t *testing.T) {
 	pod.redirect()
 	pod.env = append(pod.env, "HOME=")
 	proxy := pod.start(netns.AsUser(proxyUID, "bin/supercluster", "proxy", "run", "web-0", "-n", "shop", "--service", "web", "--instance", "web-0",
+		"--engine", r.engines.caller,
 		"--token-file", "pod.token", "--transparent", "--status-listen", ":15021", "--min-drain", "0s", "--drain-timeout", "1h", "--probes",
 		`{"http": {"httpGet": {"port": 8080}, "timeoutSeconds": 30}, "tcp": {"tcpSocket": {"port": 25}, "timeoutSeconds": 30}}`)...)
 	r.await("^503 waiting for a binding", status("/ready"))
@@ -53,7 +55,7 @@ func TestLifecycle_Sidecar(t *testing.T) {
 	node.serveTCP(":25", "outside")
 	pod.holdOpen(node.at4(25), "outside")()
 	r.must(proxy.Cmd.Process.Signal(syscall.SIGTERM))
-	wait.For(t, patience, "the sidecar to exit", proxy.Exited)
+	wait.For(r.t, patience, "the sidecar to exit", proxy.Exited)
 }
 
 // awaitGoAway sends HTTP/2 requests, which must all succeed, until the client has opened a second connection.

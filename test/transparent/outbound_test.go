@@ -65,8 +65,10 @@ type outboundScene struct {
 	web, api, plain *host
 }
 
-func TestOutbound(t *testing.T) {
-	dc := newRig(t).newRegion("dc1")
+func TestOutbound(t *testing.T) { onEachPair(t, testOutbound) }
+
+func testOutbound(r *rig) {
+	dc := r.newRegion("dc1")
 	s := outboundScene{dc, dc.newHost(), dc.newHost(), dc.newHost()}
 	s.api.serveHTTP(":8080", "api-1")
 	s.api.serveTCP(":3306", "sql")
@@ -124,6 +126,10 @@ func (s outboundScene) matchesAddressAndPort() {
 	for _, address := range []string{"127.0.0.1:15001", "[::1]:15001", "240.0.0.9:443"} {
 		s.want(notForwarded, s.web.greeting(address)())
 	}
+	if s.engines.caller == builtin {
+		s.await(`listener_rejected_total.*outbound\.default\.web.* 3\n`, s.web.get("127.0.0.1:19000/metrics"))
+		return
+	}
 	clusters := s.await("outbound:pass", s.web.get("127.0.0.1:19000/clusters"))
 	s.want("^$", regexp.MustCompile(`outbound:pass::(127|240|\[::1).*`).FindString(clusters))
 }
@@ -149,13 +155,19 @@ func (s outboundScene) keepsConnections() {
 	s.start("supercluster", "server", "--config", "dc1.yaml")
 	s.await("web-1", func() string { return s.try("supercluster proxy ls") })
 
-	// A new log replaces only the HTTP chain. One that cannot be opened does not hold back other changes.
+	// In Envoy, a new log replaces only the HTTP chain. One that cannot be opened does not hold back other changes.
 	s.apply(unusableLog)
 	s.apply("{kind: frontend, name: late, addresses: [%s], ports: [{port: 27}]}", s.plain.IP4)
 	s.await("^mail$", s.web.greeting(s.plain.at4(27)))
 	s.want("^open$", socket.echo("open"))
 	s.apply("{kind: telemetry, name: log, target: {kind: namespace}, access_log: {to: /dev/stdout}}")
-	s.await("^failed", func() string { return socket.echo("open") })
+	if s.engines.caller == envoy {
+		s.await("^failed", func() string { return socket.echo("open") })
+	} else {
+		s.apply("{kind: frontend, name: late, addresses: [%s], ports: [{port: 28}]}", s.plain.IP4)
+		s.await("^mail$", s.web.greeting(s.plain.at4(28)))
+		open = append(open, socket)
+	}
 	for _, conn := range open {
 		s.want("^open$", conn.echo("open"))
 	}
@@ -211,8 +223,12 @@ func (s outboundScene) keepsTheChosenInstance() {
 func (s outboundScene) deniesOtherDestinations() {
 	const deny = `{kind: mesh, name: web, target: {kind: service, name: web}, outbound: deny, outbound_networks: ["::/0"]}`
 	s.await("listener outbound", func() string { return s.try("echo '%s' | supercluster apply --dry-run --diff -f -", deny) })
+	denied, allowed := s.web.keep(s.plain.at4(443)), s.web.keep(s.plain.at4(25))
+	s.want("^outside mail$", readWord(denied)+" "+readWord(allowed))
 	s.apply(deny)
 	s.await(notForwarded, s.web.greeting(s.plain.at4(443)))
+	s.await("^failed", func() string { return denied.echo("open") })
+	s.want("^open$", allowed.echo("open"))
 	s.await("^outside$", s.web.greeting(s.plain.at6(443)))
 	s.await("^mail$", s.web.greeting(s.plain.at4(25)))
 	s.await("^200 api-1 from web$", s.web.get("[fd00::1]:443"))

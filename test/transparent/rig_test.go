@@ -39,6 +39,7 @@ type rig struct {
 	t       *testing.T
 	network *netns.Network
 	group   *procs.Group
+	engines engines
 }
 
 // newRig makes the test parallel, and returns a network without hosts.
@@ -55,7 +56,7 @@ func newRig(t *testing.T) *rig {
 	if errors.Is(err, os.ErrPermission) {
 		need.Missing(t, "network namespaces require CAP_SYS_ADMIN: %v", err)
 	}
-	r := &rig{t: t, network: network}
+	r := &rig{t: t, network: network, engines: engines{envoy, envoy}}
 	r.must(err)
 	t.Cleanup(network.Close)
 	dir, err := os.MkdirTemp("/tmp", "transparent-") // the proxy's user may be unable to enter TMPDIR
@@ -256,6 +257,7 @@ func (h *host) startProxy(id, service string, flags ...string) *procs.Process {
 	}
 	h.region.sh("umask 077; test -e %[1]s.token || supercluster token create %[1]s --timeout 1m --service %[2]s %[3]s > %[1]s.token; chown %[4]d %[1]s.token",
 		id, service, scope, proxyUID)
+	flags = h.engines.flags(service, flags)
 	return h.start(append(netns.AsUser(proxyUID, "supercluster", "proxy", "run", id, "--timeout=1m", "--service", service, "--token-file", id+".token"), flags...)...)
 }
 
