@@ -166,7 +166,7 @@ func Run(ctx context.Context, c Config) error {
 	})
 	parts.Go(func() error { e.reopenLogs(running); return nil })
 	err = e.serve(ctx, running, admin.address())
-	e.drain(running, ctx, ctx.Err() != nil && e.ready.Swap(false))
+	e.drain(running, ctx, ctx.Err() != nil && (e.ready.Swap(false) || e.routes.Sidecar && isClosed(e.Leave)))
 	stop()
 	return cmp.Or(err, parts.Wait())
 }

@@ -43,6 +43,10 @@ var onBothSidecars = []func(*testing.T){
 	TestSidecar_WildcardsDoNotAnswerForMissingServices,
 	TestSidecar_FindsThePodsOfOtherNamespaces,
 	TestSidecar_CallsAnotherNamespaceByHost,
+	TestEnvoy_LoadsOnDemand,
+	TestEnvoy_WorkingSetOutlivesServers,
+	TestEnvoy_LoadingTimesOut,
+	testEnvoy_NamespaceGrows,
 }
 
 // inMixedPairs are further such tests, which depend on both ends. They are also subtests of TestMixedSidecars.

@@ -13,12 +13,13 @@ import (
 )
 
 func TestEnvoy_WorkingSetOutlivesServers(t *testing.T) {
-	d := newDemandRig(t)
+	large := func(c *xds.Config) { c.Limits.LargeNamespace = 2 } // the sidecar has more, but not all
+	d := newDemandRig(t, large)
 	for _, name := range []string{"called", "deleted", "later", "never"} {
 		d.r.Register(t, name, d.app)
 	}
 	d.r.Routing(t, "wide", &pb.Route{Hosts: []string{"*.example.org"}, Service: "called"})
-	other := start(t, d.r, patientLoading, func(c *xds.Config) { c.Authority = d.ca })
+	other := start(t, d.r, patientLoading, large, func(c *xds.Config) { c.Authority = d.ca })
 	d.run(declaring, other.address)
 	first := d.running
 	if first.ProxyCount() == 0 {

@@ -131,7 +131,11 @@ func TestEnvoy_LoadsOnDemand(t *testing.T) {
 		checks = append(checks, p.prepare(d))
 	}
 	d.run(declaring)
-	if w := workingSetOf(d.running); w.GetMode() != "on-demand" || w.GetHosts() != 2 || w.GetClusters() != 2 { // and "peer"
+	loaded := uint32(2) // Envoy also has "peer"
+	if builtin, _ := builtinSidecars(t); builtin {
+		loaded = 1
+	}
+	if w := workingSetOf(d.running); w.GetMode() != "on-demand" || w.GetHosts() != loaded || w.GetClusters() != loaded {
 		t.Errorf("the sidecar starts with %v", w)
 	}
 	for n, check := range checks {
@@ -309,7 +313,7 @@ func demandPolicies(d *demandRig) func(t *testing.T) {
 		d.first(t, "far", "/", "403")
 		d.first(t, "near", "/", "200")
 		d.first(t, "keyed", "/", "401")
-		d.first(t, "walled", "/attack", "403")
+		d.first(t, "walled", "/attack?q=%3Cscript%3Ealert(1)%3C/script%3E", "403")
 		d.first(t, "walled", "/", "200")
 		d.first(t, "told", "/", "200 told 0is 127.0.0.1 127.0.0.1 HTTP/1.1")
 		d.first(t, "peer", "/", "200 peer 0is 127.0.0.1")

@@ -16,6 +16,7 @@ import (
 
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/message"
+	"supercluster/internal/base/rawio"
 )
 
 // Socket options of Linux.
@@ -87,6 +88,7 @@ func (c *Cluster) dial(ctx context.Context, t *target, client *message.Conn) (*C
 		_, err = proxyHeader(t.transport.proxyVersion, client, plain).WriteTo(plain)
 	}
 	if err == nil && t.transport.tls != nil {
+		conn.wire.socket = rawio.Direct(plain).(socket)
 		conn.Conn, err = t.transport.handshake(ctx, &conn.wire)
 	}
 	if err != nil {
