@@ -152,7 +152,7 @@ generate: ## generate api/gen, the kind reference and the JSON Schema from api/p
 generate-check: ## fail when the committed generated code is stale
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && tools/generate.sh "$$tmp/gen" && diff -r "$$tmp/gen" api/gen && echo "generated code is fresh"
 
-bench: build tools ## run a benchmark against its baseline: make bench BENCH=write|batch|read|etcd|registry|xds|fleet|replicas|envoy|traffic|builtin|features|mesh|redirect|injection|gateway|guard|client|secrets|start|federation|survival|release|ui|gate
+bench: build tools ## run a benchmark against its baseline: make bench BENCH=write|batch|read|etcd|registry|xds|fleet|replicas|envoy|traffic|builtin|features|mesh|sidecars|redirect|injection|gateway|guard|client|secrets|start|federation|survival|release|ui|gate
 	$(if $(filter injection,$(BENCH)),PGO="$(PGO)" tools/kubernetes.sh bench,$(if $(filter gateway,$(BENCH)),PGO="$(PGO)" tools/kubernetes.sh gateway-bench,tools/bench.sh $(BENCH)))
 
 pgo: build tools ## regenerate tools/server.pgo from profiles of the benchmarks, on an idle machine

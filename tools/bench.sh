@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 release=e347c32
-name=${1:?"which benchmark: write, batch, read, etcd, registry, xds, fleet, replicas, envoy, traffic, features, builtin, mesh, redirect, guard, waf, policies, client, secrets, start, federation, survival, release, ui or gate"}
+name=${1:?"which benchmark: write, batch, read, etcd, registry, xds, fleet, replicas, envoy, traffic, features, builtin, mesh, sidecars, redirect, guard, waf, policies, client, secrets, start, federation, survival, release, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi
 mkdir -p .tools/bench
@@ -13,7 +13,7 @@ mkdir -p .tools/bench
 names=("$name") programs=(./run)
 case $name in
 write | batch | read | etcd | survival | client | start) programs+=(./peer/etcd ./peer/echo) ;;
-registry | secrets | mesh | redirect | fleet | replicas | release | traffic | features | builtin | guard | waf | policies) ;;
+registry | secrets | mesh | sidecars | redirect | fleet | replicas | release | traffic | features | builtin | guard | waf | policies) ;;
 *) programs+=(./peer/...) ;;
 esac
 go -C bench build -o ../.tools/bench/ "${programs[@]}"
@@ -25,6 +25,7 @@ registry) tools/third-party.sh consul ;;
 secrets) tools/install.sh --vault ;;
 traffic | builtin) tools/proxies.sh proxies load traefik ;;
 features) tools/proxies.sh ;;
+mesh | sidecars) tools/proxies.sh proxies load ;;
 guard | policies) tools/proxies.sh proxies load modsecurity ;;
 gate | release)
   if [ -z "${BASELINE:-}" ]; then
@@ -38,7 +39,7 @@ esac
 
 case $name in
 traffic) names+=(features builtin) ;;
-mesh) names+=(redirect) ;;
+mesh) names+=(sidecars redirect) ;;
 guard) names+=(waf policies) ;;
 gate)
   names=(release write batch read etcd xds fleet envoy start federation)

@@ -241,15 +241,18 @@ func (r *proxyRig) start(ctx context.Context, kind proxyKind) (pinnedProxy, erro
 	if err != nil {
 		return pinnedProxy{}, err
 	}
-	// The proxies that are written in Go run with their own defaults for the runtime.
-	pinned := []string{"taskset", "-c", r.cores.Proxy, "env", "-u", "GOGC", "-u", "GOMAXPROCS", "-u", "GOMEMLIMIT", "TMPDIR=" + c.Dir}
 	began := time.Now()
-	process, err := r.group.Start(kind.name, slices.Concat(pinned, command)...)
+	process, err := r.group.Start(kind.name, slices.Concat(r.pinned(c.Dir), command)...)
 	if err != nil {
 		return pinnedProxy{}, err
 	}
 	err = plainTarget(process, c.Plain).await(ctx, kind.name)
 	return pinnedProxy{kind, c, process, time.Since(began)}, err
+}
+
+// pinned starts a command on the core for proxies. Those that are written in Go run with their own defaults for the runtime.
+func (r *proxyRig) pinned(tempDir string) []string {
+	return []string{"taskset", "-c", r.cores.Proxy, "env", "-u", "GOGC", "-u", "GOMAXPROCS", "-u", "GOMEMLIMIT", "TMPDIR=" + tempDir}
 }
 
 // with calls use with a new proxy of each kind.

@@ -85,6 +85,7 @@ func benchmarks() []benchmark {
 		{"features", "a proxy's CPU time per request: against the baselines, and with each feature against none", benchFeatures, featureRules},
 		{"builtin", "the built-in proxy on one core, against HAProxy, Envoy as we configure it, NGINX and Traefik", benchBuiltin, builtinRules},
 		{"mesh", "requests through two sidecars, against two Envoys with mutual TLS and RBAC written by hand", benchMesh, meshRules},
+		{"sidecars", "built-in sidecars with mutual TLS, intentions and statistics, against Envoy sidecars", benchSidecars, sidecarRules},
 		{"redirect", "requests through two transparent sidecars, against --upstream and --listen (required ratio on open connections: 0.95)", benchRedirect, redirectRules},
 		{"guard", "requests with limits and authentication, against none, HAProxy and NGINX", benchGuard, guardRules},
 		{"waf", "the firewall: requests against none, and what it refuses", benchWAF, wafRules},
@@ -118,7 +119,8 @@ func main() {
 	flag.StringVar(&opt.binary, "binary", "bin/supercluster", "our server")
 	flag.StringVar(&opt.peers, "peers", ".tools/bench", "folder of the peers' binaries")
 	flag.StringVar(&opt.out, "out", "bench/out", "folder of the result files")
-	flag.DurationVar(&opt.round, "round", 2*time.Second, "length of one load round; builtin uses half of it, in whole seconds")
+	flag.DurationVar(&opt.round, "round", 2*time.Second,
+		"length of one load round; builtin uses half of it, and sidecars 2.5 times, in whole seconds")
 	flag.IntVar(&opt.rounds, "rounds", 4, "rounds of each side, in alternating order")
 	flag.BoolVar(&opt.quick, "quick", false, "few sizes and short rounds: to see that it runs, and for -gate")
 	flag.BoolVar(&opt.gate, "gate", false, "fail when a count is wrong, or when a comparison with a baseline is lost in two measurements")
@@ -126,7 +128,8 @@ func main() {
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
 	flag.BoolVar(&opt.moves, "moves", false, "federation: measure only the pause of a move")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
-	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet, federation and start: write profiles of our server to this folder; builtin: of the proxy")
+	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet, federation and start: "+
+		"write profiles of our server to this folder; builtin and sidecars: of the proxy")
 	flag.StringVar(&opt.baseline, "baseline", "", "release: the earlier build of the server; fleet: repeat the run with it; etcd: also compare native puts with it; builtin: also compare with its proxy")
 	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; 0: 1,000 and 10,000, or 100 with -quick")
 	flag.BoolVar(&opt.upstreams, "upstreams", false, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")

@@ -145,8 +145,7 @@ func meshRules(opt options) (rules []gate.Rule) {
 	return rules
 }
 
-// benchRedirect measures the cost of transparent proxying.
-func benchRedirect(ctx context.Context, opt options) (rows []measure.Row, err error) {
+func redirectOptions(ctx context.Context, opt options) (redirection.Options, error) {
 	answer := []byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
 	run := redirection.Options{
 		Binary: opt.binary, Envoy: procs.FindEnvoy("", "."), Clients: trafficClients,
@@ -157,7 +156,16 @@ func benchRedirect(ctx context.Context, opt options) (rows []measure.Row, err er
 		},
 	}
 	if run.Envoy == "" {
-		return nil, errors.New("there is no Envoy: run `make tools`, or set ENVOY_BIN")
+		return run, errors.New("there is no Envoy: run `make tools`, or set ENVOY_BIN")
+	}
+	return run, nil
+}
+
+// benchRedirect measures the cost of transparent proxying.
+func benchRedirect(ctx context.Context, opt options) (rows []measure.Row, err error) {
+	run, err := redirectOptions(ctx, opt)
+	if err != nil {
+		return nil, err
 	}
 	if !opt.quick {
 		run.Rounds *= 2 * redirectSlices

@@ -4,26 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
+	"supercluster/bench/internal/proctree"
 	"supercluster/bench/measure"
 	"supercluster/internal/testutil/procs"
 )
 
 // preciseCPU returns the CPU time of a process whose threads do not end. Where the kernel has no scheduler
 // statistics, the resolution is 10 ms.
-func preciseCPU(p *procs.Process) (total time.Duration) {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.Cmd.Process.Pid)) // the pattern is valid
-	for _, path := range threads {
-		var ran time.Duration
-		if text, err := os.ReadFile(path); err == nil {
-			_, _ = fmt.Sscan(string(text), &ran)
-		}
-		total += ran
-	}
+func preciseCPU(p *procs.Process) time.Duration {
+	total := proctree.ThreadTime(p.Cmd.Process.Pid)
 	if total == 0 {
 		return p.CPU()
 	}

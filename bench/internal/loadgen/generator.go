@@ -19,7 +19,7 @@ import (
 type Load struct {
 	Address, Path    string
 	Hosts            []string // used in turn; HTTP/2 uses only the first
-	TLS, HTTP2, GRPC bool     // each requires the previous one
+	TLS, HTTP2, GRPC bool     // GRPC requires HTTP2
 	Body             string   // of every response
 
 	// These apply only to HTTP/1.1.

@@ -20,7 +20,7 @@ func (l Load) Verify(ctx context.Context, config *tls.Config) error {
 		_, err := l.connect(ctx, config)
 		return err
 	}
-	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: config.Clone(), ForceAttemptHTTP2: l.HTTP2}}
+	client := l.client(config)
 	defer client.CloseIdleConnections()
 	requests := 100
 	if l.Form != "" {
@@ -32,6 +32,28 @@ func (l Load) Verify(ctx context.Context, config *tls.Config) error {
 		}
 	}
 	return nil
+}
+
+func (l Load) client(config *tls.Config) *http.Client {
+	var protocols http.Protocols
+	protocols.SetHTTP1(!l.HTTP2)
+	protocols.SetHTTP2(l.HTTP2)
+	protocols.SetUnencryptedHTTP2(l.HTTP2)
+	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: config.Clone(), Protocols: &protocols}}
+}
+
+// ExpectDenial sends one request without TLS, which must get 403 or the gRPC status PERMISSION_DENIED.
+func (l Load) ExpectDenial(ctx context.Context) error {
+	client := l.client(nil)
+	defer client.CloseIdleConnections()
+	r, err := l.send(ctx, client, l.Hosts[0])
+	if err != nil {
+		return err
+	}
+	if r.StatusCode != http.StatusForbidden && r.Header.Get("Grpc-Status") != "7" {
+		err = fmt.Errorf("%s does not deny the call: %s, headers %v", l.Hosts[0], r.Status, r.Header)
+	}
+	return errors.Join(err, r.Body.Close())
 }
 
 // Expect sends one request without TLS to the first host, and checks its status.
