@@ -21,7 +21,7 @@ func TestDemo_RestartKeepsChanges(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	d := startDemo(t, "", "--data-dir", dir)
-	d.expect(d.out.String(), `envoy is not on the PATH`)
+	d.expect(d.out.String(), `The built-in proxy serves it`)
 	d.expect(d.cli(1, "service get payments -o json"), `cannot reach the card processor`)
 	d.expect(d.cli(1, "config history shop/checkout"), `(?s)Offer free shipping.*Accept invoices.*Open the shop`)
 	d.expect(d.cli(1, "flag eval new-checkout --context email=ann@example.com"), `true +on +TARGETING_MATCH +staff`)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -9,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -100,7 +102,7 @@ func TestDemo_BuiltinProxyWithoutEnvoy(t *testing.T) {
 	}
 	t.Parallel()
 	d := startDemo(t, "")
-	d.expect(d.out.String(), `The built-in proxy serves it at http://`+d.gateway()+`.*\nThere are no sidecars`)
+	d.expect(d.out.String(), `The built-in proxy serves it at http://`+d.gateway())
 	// The first four have a transform, a limit, an access policy and the firewall. The backends fail some requests.
 	for path, service := range map[string]string{"/": "web", "/api/search": "search", "/api/reviews": "reviews", "/login": "web", "/api/orders": "orders"} {
 		d.until(path+" is served", func() bool { return strings.Contains(fetchOnce(t, d.gateway(), path), `"service":"`+service+`"`) })
@@ -110,10 +112,26 @@ func TestDemo_BuiltinProxyWithoutEnvoy(t *testing.T) {
 	}
 	d.until("the firewall reports the request", func() bool { return strings.Contains(d.cli(1, "waf events"), "/login") })
 	d.until("the proxy reports the visitors' requests", func() bool { return strings.Contains(d.cli(1, "traffic top --once"), "\ncatalog ") })
+	d.until("the sidecars report calls with mutual TLS, of which an intention denies one direction", func() bool {
+		var graph struct{ Edges []demoEdge }
+		return json.Unmarshal([]byte(d.cli(1, "mesh graph -o json")), &graph) == nil &&
+			slices.ContainsFunc(graph.Edges, func(e demoEdge) bool { return e.from("orders") && counted(e.Allowed) }) &&
+			slices.ContainsFunc(graph.Edges, func(e demoEdge) bool { return e.from("inventory") && counted(e.Denied) && !counted(e.Allowed) })
+	})
 	if err := d.end(syscall.SIGTERM); err != nil || strings.Contains(d.out.String(), "warning") {
 		t.Errorf("the demo does not stop cleanly: %v\n%s", err, d.out.String())
 	}
 }
+
+type demoEdge struct {
+	Source          string
+	Encrypted       bool
+	Allowed, Denied json.Number
+}
+
+func (e demoEdge) from(source string) bool { return e.Source == source && e.Encrypted }
+
+func counted(n json.Number) bool { return n != "" && n != "0" }
 
 func fetchOnce(t *testing.T, address, path string) string {
 	t.Helper()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -45,6 +46,9 @@ var guides = []struct {
 	{"webhooks", "dev", []string{"supercluster.config.put shop/limit", "the receiver responded with 204"}},
 }
 
+// withoutEnvoy puts a program that fails in Envoy's place.
+const withoutEnvoy = `ln -s /bin/false "$HOME/envoy"; PATH=$HOME:$PATH` + "\n"
+
 // The commands of each task guide work as written, in an empty directory.
 func TestGuides(t *testing.T) {
 	if testing.Short() {
@@ -56,6 +60,9 @@ func TestGuides(t *testing.T) {
 		t.Run(filepath.Base(g.page), func(t *testing.T) {
 			// The trace of commands would be interleaved with their output and repeat the expected texts.
 			script := "set +x\ntrap 'echo \"failed: $BASH_COMMAND\"' ERR\n" + commands(t, "docs/guides/"+g.page+".md", "guide")
+			if strings.HasSuffix(g.page, "/service-mesh") { // it promises to need no Envoy
+				script = withoutEnvoy + script
+			}
 			typed(t, checkout(t, abs), []string{"PATH=" + path, "HOME=" + t.TempDir()}, fmt.Sprintf(harness, g.server, script), g.wants...)
 		})
 	}

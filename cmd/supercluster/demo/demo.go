@@ -36,7 +36,7 @@ type Config struct {
 	Dir string
 	// GatewayPort is the preferred port of the gateway. If it is in use, a free port is chosen.
 	GatewayPort int
-	// Traffic starts the gateway and sends requests to it. The gateway is Envoy if that is on the PATH,
+	// Traffic starts the gateway and two sidecars, and sends requests to them. They are Envoy if that is on the PATH,
 	// and otherwise the built-in proxy, which reports Version.
 	Traffic bool
 	Version string
@@ -63,7 +63,7 @@ func Run(ctx context.Context, cfg Config, ready func(Summary)) error {
 	}
 	releasePorts := func() {}
 	envoy := findEnvoy()
-	if envoy != "" && cfg.Traffic {
+	if cfg.Traffic {
 		if releasePorts, err = reserveSidecarPorts(backends); err != nil {
 			return err
 		}
@@ -151,11 +151,11 @@ func startTraffic(ctx context.Context, program string, cfg Config, backends []*b
 	exited := make(chan error, 1)
 	running.Go(func() {
 		defer stop()
+		name := "envoy"
 		if program == "" {
-			exited <- runBuiltin(ctx, cfg)
-			return
+			name = "proxy"
 		}
-		exited <- runEnvoy(ctx, program, cfg, "envoy", resources.EnvoyBootstrapOptions{ID: proxyID, Gateway: gatewayName})
+		exited <- runProxy(ctx, program, cfg, name, resources.EnvoyBootstrapOptions{ID: proxyID, Gateway: gatewayName})
 	})
 	if err := awaitGateway(ctx, gateway); err != nil {
 		stop()
@@ -177,6 +177,14 @@ func startTraffic(ctx context.Context, program string, cfg Config, backends []*b
 		}
 	})
 	return nil
+}
+
+// runProxy runs Envoy, or the built-in proxy if program is empty. It returns nil if ctx ended it.
+func runProxy(ctx context.Context, program string, cfg Config, name string, options resources.EnvoyBootstrapOptions) error {
+	if program == "" {
+		return runBuiltin(ctx, cfg, name, options)
+	}
+	return runEnvoy(ctx, program, cfg, name, options)
 }
 
 func writeFile(name string, data []byte) error {

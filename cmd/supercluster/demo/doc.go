@@ -1,5 +1,5 @@
 // Package demo runs the example shop of `supercluster dev --demo`: HTTP backends on loopback, the
-// documents that describe them, and optionally a gateway with light traffic. With Envoy, there are also two sidecars.
+// documents that describe them, and optionally a gateway and two sidecars with light traffic.
 //
 // The demo is an ordinary client of the regions. It writes documents as `supercluster apply` does,
 // the servers probe the backends, and the proxies report the traffic.

@@ -38,13 +38,13 @@ func reserveSidecarPorts(backends []*backend) (release func(), err error) {
 	return release, nil
 }
 
-// startSidecar runs the sidecar of a backend, and sends calls through it. It does not wait for Envoy.
+// startSidecar runs the sidecar of a backend, and sends calls through it. It does not wait for the proxy.
 func (b *backend) startSidecar(ctx context.Context, program string, cfg Config, running *sync.WaitGroup) {
 	ctx, stop := context.WithCancel(ctx)
 	upstream := fmt.Sprintf("%s:%d", loopback, b.upstreamPort)
 	running.Go(func() {
 		defer stop()
-		if err := runEnvoy(ctx, program, cfg, b.ID, resources.EnvoyBootstrapOptions{
+		if err := runProxy(ctx, program, cfg, b.ID, resources.EnvoyBootstrapOptions{
 			ID: b.ID + "-sidecar", Role: "sidecar", Service: b.Service, Instance: b.ID, Upstreams: []string{b.Calls + "=" + upstream},
 		}); err != nil {
 			_, _ = fmt.Fprintf(cfg.Warnings, "warning: the demo's sidecar %s has stopped: %v\n", b.ID, err)

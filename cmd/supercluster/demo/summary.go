@@ -39,13 +39,7 @@ func (s Summary) Text(cli string) string {
 	default:
 		lines = append(lines, fmt.Sprintf("%s serves it at http://%s and gets about %d requests per second (--demo-traffic=false turns this off).",
 			engine, s.gateway, visitRate))
-		next = append(next, cli+" traffic top")
-		if s.builtin {
-			lines = append(lines, "There are no sidecars or calls between services, because envoy is not on the PATH.")
-		} else {
-			next = append(next, cli+" mesh graph")
-		}
-		next = append(next, "curl http://"+s.gateway+"/api/payments")
+		next = append(next, cli+" traffic top", cli+" mesh graph", "curl http://"+s.gateway+"/api/payments")
 	}
 	return strings.Join(lines, "\n") + "\n\nNext:\n  " + strings.Join(next, "\n  ") + "\n"
 }

@@ -43,7 +43,7 @@ between regions. The subcommands partition, stop and restart regions.
 
 With --demo, the command loads an example shop into the "default" namespace: services with loopback backends and health
 checks, a gateway, routes, policies, configuration and secrets. It also sends light traffic. If envoy is on the PATH,
-Envoy runs as the gateway and as two sidecars. Otherwise the gateway is the built-in proxy, and there are no sidecars.
+Envoy runs as the gateway and as two sidecars. Otherwise all three are the built-in proxy.
 With --data-dir, a restart keeps your changes to the routes, policies, configuration and secrets.`,
 		Example: "  supercluster dev\n  supercluster dev --demo --regions 3\n  supercluster dev --data-dir ./data --port-offset 100\n  supercluster dev --regions 3 --delay 40ms",
 		Args:    cli.UnknownCommand,
