@@ -48,14 +48,19 @@ func StartForProxy() {
 
 // adjust sets the percentage for the current live heap, and runs again after the next collection.
 func adjust(current int) {
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}}
-	metrics.Read(samples)
-	next := percent(samples[0].Value.Uint64(), samples[1].Value.Uint64()+samples[2].Value.Uint64())
+	next := percent(sizes())
 	if next != current { // a change stops the world
 		debug.SetGCPercent(next)
 	}
 	// An object with a pointer has an allocation of its own, so the next collection frees it.
 	runtime.AddCleanup(new(*byte), adjust, next)
+}
+
+// sizes returns the bytes that the last collection has marked in the heap, and scanned outside of it.
+func sizes() (live, roots uint64) {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64(), samples[1].Value.Uint64() + samples[2].Value.Uint64()
 }
 
 // percent returns the GOGC at which the goal, live + (live + roots) * GOGC / 100, leaves room for the allowed garbage.

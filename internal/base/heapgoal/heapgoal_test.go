@@ -1,9 +1,13 @@
 package heapgoal
 
 import (
+	"fmt"
+	"os"
+	"os/exec"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,5 +60,43 @@ func TestPercent_LimitsTheGarbageOfALargeServer(t *testing.T) {
 	defer roomy.Store(roomy.Swap(256 << 20))
 	if got := percent(100*large, 0); got != 100 {
 		t.Errorf("a proxy: got %d, want 100", got)
+	}
+}
+
+func TestSidecarPercent(t *testing.T) {
+	const live = minimum / 8
+	for perSecond, want := range map[uint64]int{0: 50, live / 4: 50, 2 * live: 200, 100 * live: 700} {
+		if got := sidecarPercent(live, 0, perSecond); got != want {
+			t.Errorf("with %d bytes a second: got %d, want %d", perSecond, got, want)
+		}
+	}
+}
+
+var garbage []byte
+
+// It runs in a new process, because the settings last.
+func TestStartForSidecar(t *testing.T) {
+	if os.Getenv("SIDECAR_TEST") != "" {
+		runtime.GOMAXPROCS(8)
+		StartForSidecar()()
+		const gogc = "/gc/gogc:percent"
+		fmt.Printf("%d %d\n", read(gogc), runtime.GOMAXPROCS(0))
+		if os.Getenv("GOGC") == "" {
+			wait.For(t, time.Minute, "the goal rises under load", func() bool {
+				for range 64 {
+					garbage = make([]byte, 1<<20)
+				}
+				return read(gogc) > quietPercent
+			})
+			wait.For(t, time.Minute, "the goal falls again", func() bool { runtime.GC(); return read(gogc) == quietPercent })
+		}
+		return
+	}
+	for setting, want := range map[string]string{"GOGC=": "50 2\n", "GOGC=200": "200 2\n", "GOMAXPROCS=8": "50 8\n"} {
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestStartForSidecar$")
+		cmd.Env = append(os.Environ(), "SIDECAR_TEST=1", "GOGC=", "GOMAXPROCS=", setting)
+		if out, err := cmd.Output(); err != nil || !strings.HasPrefix(string(out), want) {
+			t.Errorf("with %s: got %q, %v, want %q", setting, out, err, want)
+		}
 	}
 }

@@ -42,6 +42,8 @@ type builtinRun struct {
 	reloads  *reloads
 	access   proxy.Access
 	firewall proxy.Firewall
+	// shrink releases the memory that only the start has needed.
+	shrink func()
 	// required is the number of listeners without which the proxy does not start.
 	required int
 	// starter is the connection to the `proxy reload` that has started this process, or nil.
@@ -53,10 +55,15 @@ type builtinRun struct {
 }
 
 func (r *proxyRun) runBuiltin(cmd *cobra.Command) error {
-	heapgoal.StartForProxy()
+	shrink := func() {}
+	if r.envoy.Service != "" {
+		shrink = heapgoal.StartForSidecar()
+	} else {
+		heapgoal.StartForProxy()
+	}
 	r.builtin = true
 	log := slog.New(slog.NewTextHandler(r.app.Err, &slog.HandlerOptions{Level: r.engine.level}))
-	b := &builtinRun{proxyRun: r, log: log, notifier: lifecycle.NewNotifier(os.Getenv, log), signals: watchSignals()}
+	b := &builtinRun{proxyRun: r, log: log, notifier: lifecycle.NewNotifier(os.Getenv, log), signals: watchSignals(), shrink: shrink}
 	defer b.signals.stop()
 	if err := cmp.Or(b.joinUnit(), b.checkOptions(), b.readPolicyFiles()); err != nil {
 		return err
@@ -148,6 +155,7 @@ func (b *builtinRun) serve(ctx context.Context, source proxy.Source) error {
 		Listening: func(addresses []proxy.Address, admin string) {
 			slow.Stop()
 			b.printReady(listenersOf(addresses), admin)
+			b.shrink()
 		},
 		Ready: func([]proxy.Address, string) {
 			if b.envoy.Service == "" {
