@@ -39,7 +39,8 @@ const (
 func AncestryOf(text string) (a Ancestry) {
 	region, rest, found := strings.Cut(text, "/")
 	history, rest, _ := strings.Cut(rest, "/")
-	if a.Cover, a.Shared, _ = strings.Cut(rest, "/"); found {
+	a.Cover, a.Shared, _ = strings.Cut(rest, "/")
+	if found {
 		a.Origin = text[:len(region)+1+len(history)]
 	}
 	return a

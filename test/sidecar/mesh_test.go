@@ -129,7 +129,8 @@ func TestBuiltinSidecar_RestartRefusesNoConnection(t *testing.T) {
 
 	// Another proxy gets none of the ports.
 	u.expect(2, "--status-listen: ", strings.Fields("proxy run other --engine builtin "+flags)...)
-	u.expect(5, "cannot listen on 127.0.0.1:"+upstream, strings.Fields("proxy run other --engine builtin --service web --upstream db="+upstream)...)
+	u.expect(5, "cannot listen on 127.0.0.1:"+upstream,
+		strings.Fields("proxy run other --engine builtin --service web --upstream db="+upstream)...)
 	for range 2 {
 		open, _ := u.open(upstream)
 		next := u.sidecar(builtin, "api-1", "%s", flags)

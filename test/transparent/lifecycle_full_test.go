@@ -70,5 +70,6 @@ func testLifecycleWithoutLeader(r *rig) {
 	r.awaitReady(dc.newHost().startProxy("web-1", "web", "--instance", "unregistered", "--status-listen", ":15021"))
 	edge := dc.newHost()
 	edge.env = dc.env
-	r.awaitReady(edge.start("supercluster", "proxy", "run", "edge", "--engine", r.engines.others, "--listen", "127.0.0.1:80", "--server", servers))
+	r.awaitReady(edge.start("supercluster", "proxy", "run", "edge", "--engine", r.engines.others,
+		"--listen", "127.0.0.1:80", "--server", servers))
 }

@@ -19,7 +19,8 @@ func BuiltinCatchAll(n Names, timeout time.Duration) (*resources.Resource, error
 		"routes": structpb.NewStringValue(n.Routes), "timeout_ms": structpb.NewNumberValue(float64(timeout.Milliseconds())),
 	}}
 	return resources.Encode(resources.VirtualHost, n.CatchAll, &routev3.VirtualHost{
-		Name: n.CatchAll, Domains: []string{"*"}, Metadata: &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{builtinMetadata: settings}},
+		Name: n.CatchAll, Domains: []string{"*"},
+		Metadata: &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{builtinMetadata: settings}},
 	})
 }
 

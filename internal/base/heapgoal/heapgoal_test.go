@@ -11,8 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"supercluster/internal/testutil/wait"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func read(name string) uint64 {
 	sample := []metrics.Sample{{Name: name}}

@@ -153,7 +153,8 @@ func (h *Host) endFormerDependents(ctx context.Context, once bool) error {
 			continue
 		}
 		has, failed := h.judgeClaims(ctx, doc, ns)
-		if err = errors.Join(err, failed); failed == nil {
+		err = errors.Join(err, failed)
+		if failed == nil {
 			h.hasDependents.Store(key, has || !h.hasLeft(doc.GetId()))
 		}
 	}

@@ -154,7 +154,8 @@ func (h *Host) watchParents(ctx context.Context, group *live.Runner, review func
 	for pause := parentsPoll; lifecycle.Sleep(ctx, pause); {
 		here, began := h.cfg.Views.View().Policy(), time.Now()
 		there := cmp.Or(group, h.cfg.Views).View().Policy()
-		if pause = parentsPoll; !h.cfg.Views.View().PeersWithGroup() {
+		pause = parentsPoll
+		if !h.cfg.Views.View().PeersWithGroup() {
 			pause = parentsEvery
 			continue
 		} else if began.Before(due) && here.SameRules(region) && there.SameSettings(policies) {
@@ -323,7 +324,8 @@ func (v verdict) addTo(txn *record.Txn, t rbac.Token) error {
 		return nil
 	}
 	t.StoredToken = proto.CloneOf(t.StoredToken)
-	if t.Grant.ParentRegion = v.Becomes; v.Becomes == "" {
+	t.Grant.ParentRegion = v.Becomes
+	if v.Becomes == "" {
 		t.Grant.Parent = ""
 	}
 	return rbac.PutGranted(txn, &t)

@@ -160,7 +160,8 @@ func answerAboutOther(ctx context.Context, store GroupStore, prefix, caller stri
 	key := groupKey(prefix + call.Item)
 	item, _ := rbac.ItemOf(record.Key{Kind: record.KindAccessReplica, Name: call.Item})
 	current, err := readGroup(store, key)
-	if err == nil && current.Number == call.Replaces && call.Store.Revoked != "" && call.Store.Revoked == rbac.AccessorIn(item, current.Value) {
+	if err == nil && current.Number == call.Replaces && call.Store.Revoked != "" &&
+		call.Store.Revoked == rbac.AccessorIn(item, current.Value) {
 		by := record.Writer{Time: time.Now().UnixNano(), Actor: call.Store.Actor}
 		err = writeGroup(ctx, store, key, current, current.Next(item, nil, caller, by))
 	}

@@ -67,7 +67,8 @@ func newSaver(dir string, options resources.EnvoyBootstrapOptions, log *slog.Log
 func (s *saver) load() resourceSet {
 	options, set, err := readJournal(s.path)
 	if err == nil && !sameProxy(options, s.options) {
-		err = fault.New(fault.Invalid, "it was saved with another ID, tenant, namespace, role, gateway, service, instance, address or allowed path")
+		err = fault.New(fault.Invalid,
+			"it was saved with another ID, tenant, namespace, role, gateway, service, instance, address or allowed path")
 	}
 	if err == nil {
 		return set

@@ -39,7 +39,8 @@ func (s *settings) parseDestinations(m *pb.BuiltinDestinations) error {
 	d := &destinations{source: m, byAddress: map[netip.AddrPort]*destination{}, byName: map[string]*destination{}, pass: &destination{}}
 	var err error
 	d.pass.forward, err = s.parseForward(m.GetPass())
-	err = errors.Join(err, d.passed.parse(m.GetPassed()), d.unreachable.parse(&pb.BuiltinClients{Restricted: true, Allowed: m.GetUnreachable()}))
+	unreachable := &pb.BuiltinClients{Restricted: true, Allowed: m.GetUnreachable()}
+	err = errors.Join(err, d.passed.parse(m.GetPassed()), d.unreachable.parse(unreachable))
 	for _, known := range m.GetKnown() {
 		err = errors.Join(err, d.add(s, known))
 	}

@@ -14,9 +14,9 @@ import (
 
 	proxyproto "github.com/pires/go-proxyproto"
 
+	"supercluster/internal/base/rawio"
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/message"
-	"supercluster/internal/base/rawio"
 )
 
 // Socket options of Linux.

@@ -64,7 +64,8 @@ func (b *bootstrapFlags) add(f *pflag.FlagSet) {
 	f.Uint32Var(&b.envoy.TrustedHops, "trusted-hops", 0, "number of proxies in front of an edge whose x-forwarded-for and x-forwarded-proto are trusted: 1 behind a load balancer that terminates TLS")
 	f.StringArrayVar(&b.envoy.AllowPaths, "allow-path", nil, "directory on the proxy's machine from which it may serve files and error pages, and in which it may use Unix sockets; can be repeated")
 	f.StringVar(&b.envoy.Stats, "stats", "", "finest level at which an edge counts requests: routes, services or listeners; fewer statistics use less CPU (default routes)")
-	f.DurationVar(&b.envoy.StatsInterval, "stats-interval", 0, "time between the proxy's reports of statistics, from 5s to 20s (default 5s, or longer for a sidecar in a region with more than 2,500)")
+	f.DurationVar(&b.envoy.StatsInterval, "stats-interval", 0,
+		"time between the proxy's reports of statistics, from 5s to 20s (default 5s, or longer for a sidecar in a region with more than 2,500)")
 	f.StringVar(&b.envoy.Zone, "zone", "", "zone of the client")
 	f.StringVar(&b.files.Cert, "proxy-cert", "", "path of the client's PEM certificate on the client's machine")
 	f.StringVar(&b.files.Key, "proxy-key", "", "PEM file of the certificate's private key")

@@ -56,7 +56,9 @@ func proxyOverview(t *cli.Table, all []*pb.Proxy) {
 		t.Title = fmt.Sprintf("%s on %s: %s", cli.CountText(len(all), "client"), cli.CountText(len(nodes), "node"), strings.Join(counts, ", "))
 	}
 	shown := min(len(all), maxShownProxies)
-	if proxyTable(t, slices.Concat(by[:]...)[:shown]); shown < len(all) {
-		t.Note("%d more are not shown; see one with `supercluster proxy status ID`, or all with `supercluster proxy status | less`", len(all)-shown)
+	proxyTable(t, slices.Concat(by[:]...)[:shown])
+	if shown < len(all) {
+		t.Note("%d more are not shown; see one with `supercluster proxy status ID`, or all with `supercluster proxy status | less`",
+			len(all)-shown)
 	}
 }

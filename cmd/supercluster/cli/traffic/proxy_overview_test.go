@@ -23,7 +23,8 @@ func TestProxyOverview_StartsWithTheProblems(t *testing.T) {
 
 	var table cli.Table
 	proxyOverview(&table, all)
-	const summary = "10000 clients on 3 nodes: 1 with rejected configuration, 1 with warnings, 1 from other regions, 1 pending, 9996 up to date"
+	const summary = "10000 clients on 3 nodes: 1 with rejected configuration, 1 with warnings, " +
+		"1 from other regions, 1 pending, 9996 up to date"
 	if table.Title != summary {
 		t.Errorf("the summary is %q", table.Title)
 	}
