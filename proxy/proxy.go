@@ -158,7 +158,9 @@ func Run(ctx context.Context, c Config) error {
 	parts.Go(func() error {
 		if e.awaitSuccessor(running) {
 			e.Log.Info("a new process has taken over")
-			stopConfiguring() // the ID and the data directory now belong to that process
+			if !e.routes.Sidecar { // intentions apply to the connections of a sidecar for as long as these last
+				stopConfiguring() // the ID and the data directory now belong to that process
+			}
 			admin.stop()
 			closeStatus()
 		}
@@ -336,6 +338,9 @@ func (e *engine) drain(ctx, stopping context.Context, announce bool) {
 			case <-e.listeners.Sockets().Replaced():
 			case <-ctx.Done():
 			}
+		}
+		if e.routes.Sidecar {
+			e.listeners.Drain(ctx)
 		}
 		if cut := e.listeners.Shutdown(ctx); cut > 0 {
 			e.Log.Warn("closed the connections that remained at the end of the drain", "connections", cut)

@@ -10,13 +10,14 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/proxy/internal/listener"
+	"supercluster/xds/resources"
 	"supercluster/xds/sidecar"
 )
 
 // Sidecar says when a sidecar is ready, and how it stops.
 type Sidecar struct {
-	// Complete, if set, reports whether the sidecar has all ports that it needs. inUse is set if another program has one.
-	Complete func(open []Address, inUse bool) bool
+	// Complete, if set, reports whether the sidecar has all ports that it needs. obstacle, unless it is empty, is why it cannot serve anyway.
+	Complete func(open []Address, obstacle string) bool
 	// CallLog is the file for the calls that it denies or audits. The default is the standard output.
 	CallLog string
 	// OptionalPort lets it start although it cannot open the sidecar port of its instance.
@@ -71,7 +72,13 @@ func (e *engine) complete(open []Address) bool {
 	inUse := slices.ContainsFunc(slices.Collect(maps.Values(e.listeners.unbound())), func(err error) bool {
 		return fault.Is(err, fault.Conflict)
 	})
-	return e.Sidecar.Complete(open, inUse)
+	obstacle := ""
+	if inUse {
+		obstacle = "a port of the sidecar is already in use"
+	} else if own := e.certs.Certificate(resources.WorkloadSecret); own != nil && time.Now().After(own.Leaf.NotAfter) {
+		obstacle = "the saved workload certificate has expired, and no server has sent a new one"
+	}
+	return e.Sidecar.Complete(open, obstacle)
 }
 
 // checkSidecarPorts fails if a starting sidecar cannot open a port. Later, the other ports keep serving.

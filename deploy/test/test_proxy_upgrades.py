@@ -5,7 +5,7 @@ import shutil
 import unittest
 
 from containers import ROOT, bind, boot, folder, sh, until
-from traffic import HOST, Load, WebSocket, backend
+from traffic import HOST, PROXY, Load, WebSocket, backend
 
 DEB = "dpkg -i /dist/*_$(dpkg --print-architecture).deb"
 RPM = "rpm --nodeps %s /dist/*.$(uname -m).rpm"  # on Debian, rpm's database does not know that useradd is installed
@@ -109,6 +109,21 @@ ExecReload=/bin/sh -c 'kill -HUP $$MAINPID'""")
             self.upgrades(DEB)
             self.sh(f"systemctl reload {EDGE}; systemctl stop region")
             self.upgrades(DEB)
+        self.assertTrue(socket.works())
+
+    def test_sidecar_unit(self):
+        self.install(DEB)
+        self.sh("systemd-run --unit=region -p RuntimeDirectory=region -E HOME=/run/region supercluster dev")
+        self.machine.until(f"supercluster service register web --id web-1 --address {PROXY} --port {self.backend} --sidecar-port 80")
+        settings = (ROOT / "docs/operations/proxy-unit.md").read_text().split("```ini\n")[1].split("```")[0]
+        run = f"proxy run web-1 --engine builtin --service web --instance web-1 --app-address {HOST} --drain-timeout 30s"
+        self.write("/etc/systemd/system/sidecar.service", f"{settings}ExecStart=/usr/bin/supercluster {run}")
+        self.sh("systemctl daemon-reload; systemctl start sidecar || { journalctl -n 30; exit 1; }")
+        with Load("a restart and an upgrade of a sidecar"):
+            self.sh("systemctl restart sidecar")
+            pid, socket = self.show("MainPID", "sidecar"), WebSocket(self)
+            self.sh(f"{DEB}; systemctl reload sidecar")
+            self.assertNotIn(self.show("MainPID", "sidecar"), (pid, "0"))
         self.assertTrue(socket.works())
 
     def test_upgrade_fails(self):

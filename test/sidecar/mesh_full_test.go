@@ -5,11 +5,37 @@ package sidecar
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
+
+	"supercluster/internal/testutil/procs"
 )
 
 func init() { enginePairs = append(enginePairs, engines{builtin, envoy}, engines{envoy, builtin}) }
+
+func TestBuiltinSidecar_NotReadyWithAnExpiredCertificate(t *testing.T) {
+	t.Parallel()
+	u := &user{t: t, dir: t.TempDir(), namespace: "default"}
+	offset, err := procs.FreeDevOffset(1)
+	u.must(err)
+	u.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.dir, fmt.Sprint("SUPERCLUSTER_SERVER=127.0.0.1:", 8502+offset)}
+	server := u.spawn(binary, "dev", "--data-dir", "data", "--port-offset", fmt.Sprint(offset), "--mesh-leaf-ttl", "2s")
+	u.await("output", "ready in")
+	status := u.freePort()
+	u.registerAt("web", "web-1", u.freePort(), "--sidecar-port", u.freePort())
+	flags := "--service web --instance web-1 --data-dir saved --min-drain 0s --status-listen 127.0.0.1:" + status
+	p := u.sidecar(builtin, "web-1", "%s", flags)
+	server.signal(syscall.SIGKILL)
+	killed := time.Now()
+	p.signal(syscall.SIGTERM)
+	p.exits(0)
+	u.until("the expiry", func() bool { return time.Since(killed) > 3*time.Second })
+	u.spawn(binary, strings.Fields("proxy run web-1 --engine builtin "+flags)...)
+	u.becomes("^503 .*has expired", func() string { return get(status, "status/ready") })
+}
 
 // The caller counts the calls to a service without sidecars, and the callee the others.
 func TestSidecars_Report(t *testing.T) {

@@ -17,6 +17,9 @@ import (
 
 func showRequest(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Server", "app")
+	if r.URL.Path == "/large" {
+		w.Header().Set("Large", strings.Repeat("a", 80_000))
+	}
 	_, caller, _ := strings.Cut(r.Header.Get("X-Forwarded-Client-Cert"), "URI=")
 	fmt.Fprintf(w, "from=%s for=%s proto=%s retry=%s id=%s", filepath.Base(caller),
 		r.Header.Get("X-Forwarded-For"), r.Header.Get("X-Forwarded-Proto"), r.Header.Get("X-Envoy-Retry-On"), r.Header.Get("X-Request-Id"))
@@ -39,6 +42,7 @@ func TestSidecars_Requests(t *testing.T) {
 		u.matches(`^200 app from=web for=192.0.2.1, 192.0.2.2 proto=https retry= id=mine$`, get(listen, "api", passed...))
 		u.matches(`^200 app from=\. for=192.0.2.1, 192.0.2.2 proto=https retry= id=mine$`, get(listen, "legacy", passed...))
 		u.matches("^404 ", get(listen, "missing"))
+		u.matches("^200 ", get(listen, "api/large"))
 		u.matches(`(?s)web-1 has the identity spiffe://\S+/service/web.*loads services on demand`, u.expect(0, "", "proxy", "status", "web-1"))
 		u.expect(0, `"client": "`+e.caller+`"`, "proxy", "status", "web-1", "-o", "json")
 
@@ -119,6 +123,9 @@ func TestBuiltinSidecar_RestartRefusesNoConnection(t *testing.T) {
 		listen, upstream, status)
 	old := u.sidecar(builtin, "api-1", "%s", flags)
 	u.becomes("^200 app from=api", func() string { return get(listen, "api") })
+	for _, host := range []string{"fd00::1:8080", "api:null", "%2Fvar%2Frun"} {
+		u.matches("^200 ", get(port, host))
+	}
 	defer load(t, func() result {
 		got := []string{get(listen, "api")[:3], get(port, "api")[:3], get(status, "status/live")[:3], u.greeting(upstream)}
 		if text := strings.Join(got, " "); text != "200 200 200 hello" {
@@ -140,6 +147,24 @@ func TestBuiltinSidecar_RestartRefusesNoConnection(t *testing.T) {
 		u.matches("^200 ", get(status, "status/ready"))
 		old = next
 	}
+}
+
+func TestBuiltinSidecar_DenyReachesTheProcessThatDrains(t *testing.T) {
+	u := newUser(t)
+	upstream := u.freePort()
+	u.apply("{kind: service, name: db, protocol: tcp}")
+	u.registerAt("db", "db-1", u.serveEcho(), "--sidecar-port", u.freePort())
+	const flags = "--service db --instance db-1 --drain-timeout 10m"
+	old := u.sidecar(builtin, "db-1", flags)
+	u.sidecar(builtin, "web-1", "--service web --upstream db=%s", upstream)
+	u.becomes("^hello$", func() string { return u.greeting(upstream) })
+	open, _ := u.open(upstream)
+	u.sidecar(builtin, "db-1", flags)
+	u.await("output", "a new process has taken over")
+	u.matches("^open$", open.echo("open"))
+	u.expect(0, "", "intention", "deny", "web", "db")
+	u.matches("EOF|reset", open.read())
+	old.exits(0)
 }
 
 func TestBuiltinSidecar_StartsWithoutServers(t *testing.T) {

@@ -20,8 +20,9 @@ func runBuiltin(ctx context.Context, cfg Config, name string, options resources.
 	defer func() { _ = log.Close() }()
 	options.Servers, options.Region = []string{cfg.Regions[0].GRPC}, cfg.Regions[0].Name
 	err = proxy.Run(ctx, proxy.Config{
-		Source: proxy.Source{Version: cfg.Version, Bootstrap: options},
-		Log:    slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Source:  proxy.Source{Version: cfg.Version, Bootstrap: options},
+		Sidecar: proxy.Sidecar{CallLog: filepath.Join(cfg.Dir, name+"-calls.log")},
+		Log:     slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	switch {
 	case ctx.Err() != nil:

@@ -24,11 +24,13 @@ import (
 
 const (
 	// bufferBytes holds the largest block of headers, or a usual one with 64 KiB of the body.
-	bufferBytes = 72 << 10
+	bufferBytes = 81 << 10
 	// idleBytes is the buffer with which a connection waits for a request, or for a message in a tunnel.
 	idleBytes = 1 << 10
 	// maxBlockBytes adds the separators, which do not count toward the limit.
 	maxBlockBytes = message.MaxHeaderBytes + 4*message.MaxHeaders + 32
+	// maxResponseBytes takes its place for a backend, as in Envoy.
+	maxResponseBytes = maxBlockBytes + 20<<10
 	// maxConnectionBytes bounds the Connection header, with which every other name is compared.
 	maxConnectionBytes = 1 << 10
 )
@@ -108,7 +110,10 @@ func (r *reader) await() error {
 // block returns the bytes up to the next empty line without consuming them, and the number of lines before it.
 // waiting, if set, is called before it first waits.
 func (r *reader) block(waiting func()) (block []byte, lines int, err error) {
-	b := r.buffered()
+	b, limit := r.buffered(), maxBlockBytes
+	if r.lenient {
+		limit = maxResponseBytes
+	}
 	for start, scanned := 0, 0; ; {
 		if waiting != nil && r.available() == scanned {
 			waiting()
@@ -117,7 +122,7 @@ func (r *reader) block(waiting func()) (block []byte, lines int, err error) {
 		if _, err := b.Peek(scanned + 1); err != nil {
 			return nil, 0, err
 		}
-		data, _ := b.Peek(min(b.Buffered(), maxBlockBytes))
+		data, _ := b.Peek(min(b.Buffered(), limit))
 		for scanned < len(data) {
 			if c := data[start]; c != '\r' && !httpguts.IsTokenRune(rune(c)) && (c != '\n' && !isBlank(c) || !r.tolerate()) {
 				return nil, 0, ErrMalformed
@@ -136,7 +141,7 @@ func (r *reader) block(waiting func()) (block []byte, lines int, err error) {
 			}
 			start, scanned, lines = end+1, end+1, lines+1
 		}
-		if scanned = len(data); scanned == maxBlockBytes {
+		if scanned = len(data); scanned == limit {
 			return nil, 0, errTooLarge
 		}
 	}

@@ -296,7 +296,7 @@ func TestMalformedResponse(t *testing.T) {
 		"/signed-length":    {ok + "Content-Length: +2\r\n\r\nab", 502},
 		"/chunked-twice":    {ok + "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 502},
 		"/bare-cr":          {ok + "A: b\rc\r\n\r\n", 502},
-		"/oversized":        {ok + "A: " + strings.Repeat("x", 70<<10) + "\r\n\r\n", 502},
+		"/oversized":        {ok + "A: " + strings.Repeat("x", 90<<10) + "\r\n\r\n", 502},
 		"/unasked-upgrade":  {switched, 502},
 		"/endless-interim":  {strings.Repeat("HTTP/1.1 100 Continue\r\n\r\n", 11_000), 502},
 		"/nothing":          {"", 503},

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"supercluster/internal/base/rawio"
@@ -32,6 +33,7 @@ type conn struct {
 	start      time.Time
 
 	caller *inbound.Caller // nil unless it leads to a sidecar's application
+	paused atomic.Bool     // its reads are interrupted for a handover
 
 	transport io.Closer
 	ctx       context.Context // ends when it is closed; for HTTP, only with the port

@@ -48,10 +48,15 @@ func (c *conn) forwardTo(f *forward, client net.Conn, consumed []byte) {
 	}
 	defer endpoint.Leave(true, false)
 	defer backend.Close()
-	near, far := newSide(client), newSide(backend.Conn)
-	defer context.AfterFunc(c.ctx, far.reset)()
 	backend.Evicted(c.close)
-	idle := watchIdle(f.idle, func() {
+	c.join(client, backend.Conn, early.bytes, f.idle, entry)
+}
+
+// join relays between a client and a backend, which first receives some bytes, until both directions have ended.
+func (c *conn) join(client, backend net.Conn, first []byte, idleLimit time.Duration, entry *accesslog.Connection) {
+	near, far := newSide(client), newSide(backend)
+	defer context.AfterFunc(c.ctx, far.reset)()
+	idle := watchIdle(idleLimit, func() {
 		if !near.blocked() && !far.blocked() { // nothing is cut, and pools expect the normal end of an unused connection
 			near.resetOnClose(0)
 			far.resetOnClose(0)
@@ -59,17 +64,30 @@ func (c *conn) forwardTo(f *forward, client net.Conn, consumed []byte) {
 		c.close()
 	})
 	defer idle.stop()
-	var responses sync.WaitGroup
-	var sentAll, receivedAll bool
-	responses.Go(func() { entry.Sent, sentAll = c.relay(near, far, nil, idle) })
-	entry.Received, receivedAll = c.relay(far, near, early.bytes, idle)
-	responses.Wait()
-	if !sentAll || !receivedAll {
+	relay := c.relayBoth
+	if c.port.handover != nil {
+		relay = c.relayUntilHandover
+	}
+	sent, received := relay(near, far, first, idle)
+	entry.Sent, entry.Received = sent.bytes, received.bytes
+	if !sent.whole || !received.whole {
 		near.deliver(c.ctx)
 		far.deliver(c.ctx)
 	}
-	near.finish(sentAll)
-	far.finish(receivedAll)
+	near.finish(sent.whole)
+	far.finish(received.whole)
+}
+
+func (c *conn) relayBoth(near, far *side, first []byte, idle *idleWatch) (sent, received relayed) {
+	return inBothDirections(near, far, first, func(to, from *side, first []byte) relayed { return c.relay(to, from, first, idle) })
+}
+
+func inBothDirections(near, far *side, first []byte, relay func(to, from *side, first []byte) relayed) (sent, received relayed) {
+	var responses sync.WaitGroup
+	responses.Go(func() { sent = relay(near, far, nil) })
+	received = relay(far, near, first)
+	responses.Wait()
+	return sent, received
 }
 
 // connect returns a connection to an endpoint, on which the caller must call Leave, or nil.

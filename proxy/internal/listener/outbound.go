@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/netip"
@@ -10,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // destination is where the redirected connections to some addresses go. With neither http nor forward, they are closed.
@@ -145,6 +147,21 @@ func (s *Set) Leave() {
 		if !p.current.Load().outbound() {
 			s.retire(p, false)
 		}
+	}
+}
+
+// Drain closes all ports, and waits until their connections or ctx have ended. Changes of the listeners still apply to those
+// connections, which they do not during Shutdown.
+func (s *Set) Drain(ctx context.Context) {
+	s.mu.Lock()
+	s.left = true
+	for _, p := range s.ports {
+		s.retire(p, false)
+	}
+	ports := s.allPorts()
+	s.mu.Unlock()
+	for _, p := range ports {
+		lifecycle.Await(ctx, p.done)
 	}
 }
 

@@ -36,6 +36,11 @@ type port struct {
 	sealed               bool          // it takes no more redirected connections; guarded by set.mu
 	room                 chan struct{} // see awaitRoom
 
+	// handover is nil except in a mesh gateway. When it ends, next leads to the process that has taken over.
+	handover      context.Context
+	startHandover func()
+	next          *net.UnixConn
+
 	mu     sync.Mutex
 	server *httpserver.Server  // nil unless the protocol is HTTP
 	conns  map[*conn]*settings // with the settings that last admitted each; nil during its handshakes
@@ -47,6 +52,10 @@ func startPort(s *Set, at binding, k *socket, l *settings) *port {
 	p.accepting, p.stopAccepting = context.WithCancel(p.alive)
 	context.AfterFunc(p.alive, p.closeAll)
 	p.configure(l)
+	if l.source.GetMeshGateway() {
+		p.handover, p.startHandover = context.WithCancel(context.Background())
+		k.gateway.Store(p)
+	}
 	switch {
 	case at.network != "udp":
 		p.acceptEnded = make(chan struct{})

@@ -31,9 +31,16 @@ var (
 	errWrite = errors.New("cannot write")
 )
 
+// relayed is the result for one direction of a connection.
+type relayed struct {
+	bytes int64
+	whole bool // it has ended normally, or paused
+}
+
+func (r relayed) then(later relayed) relayed { return relayed{r.bytes + later.bytes, later.whole} }
+
 // relay copies one direction of a connection after the bytes that were already read from it, and passes its end on.
-// It returns the number of bytes, and whether the end was a normal one.
-func (c *conn) relay(to, from *side, first []byte, idle *idleWatch) (copied int64, whole bool) {
+func (c *conn) relay(to, from *side, first []byte, idle *idleWatch) relayed {
 	defer survive(c.port.set.config.Log, c.close)
 	r := &copier{to: to, from: from.Conn, rawTo: rawOf(to.Conn), idle: idle}
 	r.flush = r.writePending
@@ -51,7 +58,9 @@ func (c *conn) relay(to, from *side, first []byte, idle *idleWatch) (copied int6
 		to.writing.Lock()
 		defer to.writing.Unlock()
 		to.wrote(closeWrite(to.Conn))
-		return r.copied, true
+		return relayed{r.copied, true}
+	case c.paused.Load() && errors.Is(err, os.ErrDeadlineExceeded):
+		return relayed{r.copied, true}
 	case errors.Is(err, errWrite): // the other direction delivers what that side has sent, and then ends
 		const lastWrites = 30 * time.Second // from may have stopped reading, since nobody reads what it sends
 		_ = from.SetWriteDeadline(time.Now().Add(lastWrites))
@@ -59,7 +68,7 @@ func (c *conn) relay(to, from *side, first []byte, idle *idleWatch) (copied int6
 		to.deliver(c.ctx)
 		c.close()
 	}
-	return r.copied, false
+	return relayed{r.copied, false}
 }
 
 func closeWrite(c net.Conn) (err error) {

@@ -22,6 +22,7 @@ type side struct {
 	net.Conn
 	socket net.Conn // below TLS
 	raw    syscall.RawConn
+	passed bool // another process has it now
 
 	// The kernel reports a reset once. If a write receives that error, reads see a normal end.
 	writing sync.Mutex
@@ -52,10 +53,10 @@ func (s *side) reset() { _ = s.socket.Close() }
 
 // finish resets the connection, unless it has been sent a whole stream.
 func (s *side) finish(whole bool) {
-	if whole {
-		s.resetOnClose(0)
-	} else {
+	if !whole {
 		s.reset()
+	} else if !s.passed {
+		s.resetOnClose(0)
 	}
 }
 

@@ -60,6 +60,7 @@ type Set struct {
 	mu        sync.Mutex
 	closed    bool
 	leaving   bool // only the outbound listeners of a sidecar are open
+	left      bool // none is
 	version   uint64
 	listeners map[string]*settings
 	ports     map[binding]*port
@@ -142,7 +143,7 @@ func (s *Set) put(name string, l *pb.BuiltinListener) error {
 
 // openPorts opens all missing sockets of a listener, or none.
 func (s *Set) openPorts(l *settings) error {
-	if s.leaving && !l.outbound() {
+	if s.left || s.leaving && !l.outbound() {
 		return nil
 	}
 	opened := map[binding]*socket{}

@@ -157,6 +157,8 @@ type socket struct {
 	lent      atomic.Bool       // the next process has a copy
 	stored    bool              // systemd's descriptor store has a copy
 	ofUnit    bool              // it belongs to a socket unit
+
+	gateway atomic.Pointer[port] // nil unless its connections pass to the next process too
 }
 
 func (s *Sockets) open(at binding) (*socket, error) {

@@ -13,11 +13,12 @@ import (
 
 // Each socket has a Unix socket on which it is offered. The owner sends msgSockets with the descriptors
 // of both. The new process responds with msgReady once it serves, or closes the connection to give up.
-// The owner closes the connection when it has closed its copy. Different releases speak this protocol
-// with each other.
+// The owner closes the connection when it has closed its copy. A mesh gateway first sends msgConnection
+// with the two sockets of each of its connections. Different releases speak this protocol with each other.
 const (
-	msgSockets = 'S'
-	msgReady   = 'R'
+	msgSockets    = 'S'
+	msgReady      = 'R'
+	msgConnection = 'C'
 
 	takeoverTimeout = 5 * time.Second
 )
@@ -103,25 +104,33 @@ func (k *socket) takeOver() bool {
 
 func receive(c *net.UnixConn) (all []descriptor) {
 	_ = c.SetDeadline(time.Now().Add(takeoverTimeout))
+	_ = receiveFiles(c, msgSockets, func(f *os.File) { // after an error, there are none
+		if d := duplicate(f); d != nil {
+			all = append(all, d)
+		}
+	})
+	return all
+}
+
+// receiveFiles reads a message with up to two descriptors, and lends them to visit if it is of a certain kind.
+func receiveFiles(c *net.UnixConn, want byte, visit func(*os.File)) error {
 	kind, oob := make([]byte, 1), make([]byte, syscall.CmsgSpace(2*4))
 	_, n, _, _, err := c.ReadMsgUnix(kind, oob)
 	if err != nil {
-		return nil
+		return err
 	}
 	messages, _ := syscall.ParseSocketControlMessage(oob[:n])
 	for _, m := range messages {
 		fds, _ := syscall.ParseUnixRights(&m)
 		for _, fd := range fds {
 			f := os.NewFile(uintptr(fd), "socket")
-			if kind[0] == msgSockets {
-				if d := duplicate(f); d != nil {
-					all = append(all, d)
-				}
+			if kind[0] == want {
+				visit(f)
 			}
 			_ = f.Close()
 		}
 	}
-	return all
+	return nil
 }
 
 // duplicate returns a copy of the socket in f, or nil if it is not one.
@@ -163,6 +172,10 @@ func (k *socket) dismissPrevious() {
 	defer context.AfterFunc(k.open, func() { _ = k.previous.Close() })()
 	_ = k.previous.SetDeadline(time.Now().Add(takeoverTimeout))
 	_, _ = k.previous.Write([]byte{msgReady})
+	if p := k.gateway.Load(); p != nil {
+		p.receiveConnections(k.previous)
+		return
+	}
 	_, err := k.previous.Read(make([]byte, 1))
 	k.contested = errors.Is(err, os.ErrDeadlineExceeded)
 }
@@ -179,7 +192,8 @@ func (k *socket) consider(c net.Conn) {
 
 func (k *socket) lend(c *net.UnixConn) {
 	defer c.Close()
-	defer context.AfterFunc(k.open, func() { _ = c.Close() })()
+	keepOpen := context.AfterFunc(k.open, func() { _ = c.Close() })
+	defer keepOpen()
 	err := control(k.fd, func(fd int) error {
 		return control(k.offers, func(offers int) error {
 			_, _, err := c.WriteMsgUnix([]byte{msgSockets}, syscall.UnixRights(fd, offers), nil)
@@ -195,6 +209,9 @@ func (k *socket) lend(c *net.UnixConn) {
 		return
 	}
 	_ = k.offers.Close()
+	if p := k.gateway.Load(); p != nil && keepOpen() {
+		defer p.passConnections(c)
+	}
 	k.owner.replace()
 	<-k.open.Done()
 }

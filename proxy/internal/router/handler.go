@@ -157,11 +157,12 @@ func (h *handler) route(r *message.Request) action {
 // normalize gives a request the host and the target that routes see, and reports whether both are valid.
 // OriginalTarget becomes what a backend receives without a rewrite.
 func (h *handler) normalize(r *message.Request) bool {
+	valid := forwardableHost
 	if !r.Conn.Redirected { // otherwise the host selects nothing
-		r.Authority = routing.NormalizeAuthority(r.Authority)
+		r.Authority, valid = routing.NormalizeAuthority(r.Authority), routing.ValidAuthority
 	}
 	r.OriginalAuthority = r.Authority
-	if !routing.ValidAuthority(r.Authority) || !routing.ValidTarget(r.Target) {
+	if !valid(r.Authority) || !routing.ValidTarget(r.Target) {
 		return false
 	}
 	routed, forwarded, ok := routing.NormalizeTarget(r.Target, h.slashes)

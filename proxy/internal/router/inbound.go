@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/http/httpguts"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
@@ -144,7 +146,7 @@ func normalizeCall(r *message.Request, p *inbound.Port) bool {
 	if !p.GetKeepHeaderCase() {
 		r.Spellings = nil
 	}
-	if !routing.ValidAuthority(r.Authority) || !routing.ValidTarget(r.Target) {
+	if !forwardableHost(r.Authority) || !routing.ValidTarget(r.Target) {
 		return false
 	}
 	target, _, ok := routing.NormalizeTarget(r.Target, routing.Slashes{})
@@ -155,6 +157,11 @@ func normalizeCall(r *message.Request, p *inbound.Port) bool {
 	r.Target, r.OriginalTarget, r.OriginalAuthority = target, target, r.Authority
 	r.Path, _, _ = strings.Cut(target, "?")
 	return ok
+}
+
+// forwardableHost is routing.ValidAuthority where the host selects nothing. Some clients send fd00::1:8080, or an escaped path.
+func forwardableHost(authority string) bool {
+	return authority != "" && httpguts.ValidHostHeader(authority)
 }
 
 // describeCaller replaces the headers that the application would attribute to a proxy.

@@ -12,15 +12,20 @@ import (
 
 func TestDial_SocketOptions(t *testing.T) {
 	for protocol, timeout := range map[pb.Protocol]int{pb.Protocol_PROTOCOL_HTTP: 20_000, pb.Protocol_PROTOCOL_TCP: 0} {
-		conn := must(start(t).put(ir.Cluster{Protocol: protocol}, "", at(listen(t))).Pick(nil).Dial(t.Context(), nil))
-		var got [4]int
-		ok(t, conn.raw.Control(func(fd uintptr) {
-			for n, option := range []int{syscall.TCP_KEEPIDLE, syscall.TCP_KEEPINTVL, syscall.TCP_KEEPCNT, tcpUserTimeout} {
-				got[n] = must(syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, option))
-			}
-		}))
-		ok(t, conn.Close())
-		equal(t, "options", got, [4]int{8, 3, 4, timeout})
+		f := start(t)
+		options := func() (got [4]int) {
+			conn := must(f.put(ir.Cluster{Protocol: protocol}, "", at(listen(t))).Pick(nil).Dial(t.Context(), nil))
+			ok(t, conn.raw.Control(func(fd uintptr) {
+				for n, option := range []int{syscall.TCP_KEEPIDLE, syscall.TCP_KEEPINTVL, syscall.TCP_KEEPCNT, tcpUserTimeout} {
+					got[n] = must(syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, option))
+				}
+			}))
+			ok(t, conn.Close())
+			return got
+		}
+		equal(t, "options", options(), [4]int{8, 3, 4, timeout})
+		f.InMesh = true
+		equal(t, "options in the mesh", options(), [4]int{5, 3, 3, 14_000})
 	}
 }
 

@@ -25,7 +25,7 @@ type original struct {
 func (cfg *config) parseOriginal(m *clusterv3.Cluster) error {
 	if m.GetType() != clusterv3.Cluster_ORIGINAL_DST || m.GetLbPolicy() != clusterv3.Cluster_CLUSTER_PROVIDED ||
 		m.GetLoadAssignment() != nil || m.GetOutlierDetection() != nil || len(m.GetHealthChecks()) > 0 {
-		return unsupported("this form of discovery type %s", m.GetType())
+		return unsupported("this form of discovery type %s with the policy %s", m.GetType(), m.GetLbPolicy())
 	}
 	cfg.original, cfg.inline = true, &assignment{}
 	cfg.originalPort = uint16(m.GetOriginalDstLbConfig().GetUpstreamPortOverride().GetValue())

@@ -107,7 +107,7 @@ func (s *Set) Put(m *clusterv3.Cluster) error {
 		cfg.transports[meshLabel] = cfg.transports[""]
 	}
 	if s.InMesh && !sidecar.IsInbound(name) {
-		cfg.options.userTimeout = cmp.Or(cfg.options.userTimeout, int(peerTimeout.Milliseconds()))
+		cfg.options.userTimeout, cfg.options.keepalive = int(peerTimeout.Milliseconds()), peerKeepalive
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -195,11 +195,8 @@ func (b *builtinRun) warnNotReady() {
 }
 
 // hasPorts implements proxy.Sidecar.Complete.
-func (b *builtinRun) hasPorts(open []proxy.Address, inUse bool) bool {
-	missing := b.missing(listenersOf(open))
-	if inUse {
-		missing = "a port of the sidecar is already in use"
-	}
+func (b *builtinRun) hasPorts(open []proxy.Address, obstacle string) bool {
+	missing := cmp.Or(obstacle, b.missing(listenersOf(open)))
 	if missing != "" {
 		b.missingPort.Store(&missing)
 		b.status.server.NotReady(missing)
