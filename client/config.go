@@ -7,6 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/protocol/batch"
 )
 
 // A WriteOption changes a write of a config entry, a key or a secret.
@@ -100,7 +101,7 @@ func (c *Client) PutConfig(ctx context.Context, entry *pb.Config, opts ...WriteO
 	err = c.write(ctx, o.message, func(ctx context.Context, options *pb.WriteOptions) error {
 		r, err := pb.NewConfigServiceClient(c).PutConfig(ctx, &pb.PutConfigRequest{
 			Config: entry, ExpectRevision: o.revision, CreateOnly: o.absent, Options: options,
-		})
+		}, batch.OmitConfig{})
 		revision = r.GetHeader().GetRevision()
 		return err
 	})

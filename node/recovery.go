@@ -28,12 +28,25 @@ func (r gatedRegion) Gate() outdated.Gate {
 
 // Propose delays a federated write while the region may have missed a takeover.
 func (r gatedRegion) Propose(ctx context.Context, op record.Op) (record.Result, error) {
-	if f := r.later.federation; f != nil {
-		if err := f.Gate().AwaitPeers(ctx, op); err != nil {
-			return record.Result{}, err
-		}
+	if err := r.awaitPeers(ctx, op); err != nil {
+		return record.Result{}, err
 	}
 	return r.Region.Propose(ctx, op)
+}
+
+// Submit has the same delay as Propose.
+func (r gatedRegion) Submit(ctx context.Context, op record.Op, done func(record.Result, error)) error {
+	if err := r.awaitPeers(ctx, op); err != nil {
+		return err
+	}
+	return r.Region.Submit(ctx, op, done)
+}
+
+func (r gatedRegion) awaitPeers(ctx context.Context, op record.Op) error {
+	if f := r.later.federation; f != nil {
+		return f.Gate().AwaitPeers(ctx, op)
+	}
+	return nil
 }
 
 // AwaitKeys is called before a linearizable read of keys.

@@ -293,23 +293,6 @@ func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) 
 // StoredID gives the id of the region whose data a folder holds, 0 when it holds none yet.
 func StoredID(dataDir string) ([16]byte, error) { return node.StoredRegionID(dataDir) }
 
-// Propose has the region apply one operation, exactly once, and gives its result. A status other than OK comes
-// back as an error too. Retries of what the log dropped happen inside, until ctx ends.
-func (r *Region) Propose(ctx context.Context, op record.Op) (record.Result, error) {
-	p := r.parts.Load()
-	if p == nil {
-		return record.Result{}, errStarting
-	}
-	if err := p.allApply(op.Level()); err != nil {
-		return record.Result{}, err
-	}
-	result, err := p.node.Propose(ctx, op)
-	if err != nil {
-		return record.Result{}, err
-	}
-	return result, result.Fault(&op)
-}
-
 // Leases renews the leases of the region.
 func (r *Region) Leases() *lease.Keeper { return r.leases }
 

@@ -1,6 +1,10 @@
 package core
 
-import "context"
+import (
+	"context"
+
+	"supercluster/region/record"
+)
 
 // Call is the state of one API call that handlers and forwarding share.
 type Call struct {
@@ -20,6 +24,17 @@ type Call struct {
 	Abort func(cause error)
 	// AuditDenial is set for a stream. It records a denial that does not end the stream.
 	AuditDenial func(err error)
+	// Defer is set if the server can propose the operation of this write together with others.
+	Defer Deferrer
+	// OmitConfig is set if the client does not read the entry in the response to PutConfig.
+	OmitConfig bool
+}
+
+// Deferrer takes over a call whose only remaining step is an operation in the data shard.
+type Deferrer interface {
+	// Propose returns an error that the handler must return at once. The server later calls respond with what
+	// Writes.Propose would return.
+	Propose(op *record.Op, respond func(record.Result, error) (any, error)) error
 }
 
 type callKey struct{}

@@ -202,12 +202,22 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 
 // Config is Resource for a config entry, which needs no review, rollout or view. It is the most frequent write.
 func (w *Writes) Config(ctx context.Context, c *Caller, ref registry.Ref, in *pb.Config, cond registry.Condition, o *pb.WriteOptions) (out Written, err error) {
+	if out, err = w.PrepareConfig(ctx, c, ref, in, cond, o); err == nil {
+		out.Result, err = w.Propose(ctx, out.Op)
+	}
+	return out, err
+}
+
+// PrepareConfig authorizes and builds the write of Config, but does not propose it.
+func (w *Writes) PrepareConfig(
+	ctx context.Context, c *Caller, ref registry.Ref, in *pb.Config, cond registry.Condition, o *pb.WriteOptions,
+) (out Written, err error) {
 	if err := mayWrite(c, putVerb(cond.CreateOnly), ref, nil); err != nil {
 		return out, err
 	}
 	with := w.Of(ctx, c, o)
 	out.Writer = with.Writer
-	out.Op, out.Result, err = w.Put(ctx, func(v *registry.View) (op record.Op, err error) {
+	out.Op, err = Find(ctx, w.reads, func(v *registry.View) (op record.Op, err error) {
 		op, out.Message, err = registry.PutConfigOp(v, in, cond, with)
 		return op, err
 	})

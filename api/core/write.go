@@ -89,10 +89,15 @@ func (w *Writes) Propose(ctx context.Context, op record.Op) (record.Result, erro
 
 func (w *Writes) propose(ctx context.Context, op record.Op) (record.Result, error) {
 	res, err := w.cfg.Region.Propose(ctx, op)
+	return res, w.Judge(op, res, err)
+}
+
+// Judge returns the error of a write, given what the region has returned for its operation.
+func (w *Writes) Judge(op record.Op, res record.Result, err error) error {
 	if err != nil && res.Status == record.StatusOK {
-		return res, err
+		return err
 	}
-	return res, w.outcome(op, res)
+	return w.outcome(op, res)
 }
 
 // Apply is Propose for operations that the registry has not built. A comparison that does not hold is no error.

@@ -27,11 +27,37 @@ func (s configService) PutConfig(ctx context.Context, req *pb.PutConfigRequest) 
 	in := req.GetConfig()
 	key := registry.NamespaceOf(in.GetTenant(), in.GetNamespace()).Config(in.GetName())
 	warnings := s.api.droppedFormat(ctx, key.Ref(), in.GetFormat())
-	header, answer, err := s.put(ctx, key.Ref(), in, registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly()}, req.GetOptions())
-	if header.GetDuplicate() {
-		warnings = nil
+	call, cond := core.CallFrom(ctx), registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly()}
+	write, err := s.api.core.Writes.PrepareConfig(ctx, call.Caller, key.Ref(), in, cond, req.GetOptions())
+	if err != nil {
+		return nil, err
 	}
-	return &pb.PutConfigResponse{Header: header, Config: answer, Warnings: warnings}, err
+	if call.Defer != nil {
+		later := write // a single call keeps it on the stack
+		return nil, call.Defer.Propose(&later.Op, func(res record.Result, err error) (any, error) {
+			later.Result = res
+			return s.respondToPut(ctx, &later, warnings, err)
+		})
+	}
+	write.Result, err = s.api.core.Writes.Propose(ctx, write.Op)
+	return s.respondToPut(ctx, &write, warnings, err)
+}
+
+// respondToPut returns the response to a put that has been proposed.
+func (s configService) respondToPut(ctx context.Context, done *core.Written, warnings []string, err error) (*pb.PutConfigResponse, error) {
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.PutConfigResponse{Config: done.Message.(*pb.Config)}
+	if !done.Result.Duplicate {
+		resp.Warnings = warnings
+	}
+	if core.CallFrom(ctx).OmitConfig {
+		resp.Header = core.WriteHeader(done.Result)
+	} else {
+		resp.Header = s.finishAnswer(ctx, resp.Config, done)
+	}
+	return resp, nil
 }
 
 // droppedFormat returns a warning if a put without a format would turn a structured entry into text.

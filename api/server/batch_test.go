@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	statuspb "google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/grpc/metadata"
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -19,6 +20,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/protocol/batch"
+	"supercluster/region/record"
 )
 
 func batchedPut(request *pb.PutConfigRequest) *pb.BatchedWrite {
@@ -159,6 +161,75 @@ func TestBatch_AllowsOnlyAuthenticatedWrites(t *testing.T) {
 	for name, r := range withADS(t).rows {
 		if batch.Allows(name) && (r.stream || r.Public || r.Class != core.ClassWrite) {
 			t.Errorf("%s must not be part of a batch", name)
+		}
+	}
+}
+
+func TestBatch_OmitsTheEntryOnlyIfAsked(t *testing.T) {
+	h := realNode(t)
+	for i, ctx := range []context.Context{t.Context(), metadata.AppendToOutgoingContext(t.Context(), batch.OmitHeader, batch.OmitValue)} {
+		stale, got := auditedPut("", "a"), &pb.PutConfigResponse{}
+		stale.ExpectRevision = 999
+		results, err := sendBatches(ctx, h, []*pb.BatchedWrite{batchedPut(auditedPut("", "a")), batchedPut(stale)})
+		if err := errors.Join(err, batchedError(results[0]), proto.Unmarshal(results[0].GetResponse(), got)); err != nil {
+			t.Fatal(err)
+		}
+		if got.GetHeader().GetSessionToken() == "" || i == 0 && got.GetConfig().GetMeta().GetVersion() != 1 || i == 1 && got.GetConfig() != nil {
+			t.Errorf("stream %d: %v", i, got)
+		}
+		if err := batchedError(results[1]); !fault.Is(err, fault.Conflict) {
+			t.Errorf("stream %d, the stale write: %v", i, err)
+		}
+	}
+	if _, err := sendBatches(metadata.AppendToOutgoingContext(t.Context(), batch.OmitHeader, "header"), h); !fault.Is(err, fault.Invalid) {
+		t.Errorf("an unknown value: %v", err)
+	}
+}
+
+// failingQueue treats puts according to their names.
+type failingQueue struct{ *fakeQueue }
+
+func (q failingQueue) Submit(ctx context.Context, op record.Op, done func(record.Result, error)) error {
+	switch op.Txn.Then[0].Key.Name {
+	case "busy":
+		return fault.New(fault.Busy, "the queue is full")
+	case "panic":
+		panic("a bug")
+	case "late":
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return q.fakeQueue.Submit(ctx, op, done)
+}
+
+func TestBatch_DeferredWritesFailAlone(t *testing.T) {
+	h := newAuditHarness(t, func(c *Config) { c.Queue = failingQueue{&fakeQueue{region: c.Region}} })
+	var writes []*pb.BatchedWrite
+	for _, name := range []string{"late", "busy", "panic", "good"} {
+		writes = append(writes, batchedPut(auditedPut("", name)))
+	}
+	writes[0].TimeoutMicros = 20_000
+	results, err := sendBatches(t.Context(), h.harness, writes)
+	h.ok(nil, errors.Join(err, batchedError(results[3])))
+	for i, want := range []fault.Kind{fault.Deadline, fault.Busy, fault.Internal} {
+		if err := batchedError(results[i]); !fault.Is(err, want) {
+			t.Errorf("write %d: %v, want %s", i, err, want)
+		}
+	}
+	if lines := auditLines(h.next()); len(lines) != len(writes) {
+		t.Errorf("want one audit entry for each write, got %q", lines)
+	}
+}
+
+func TestBatch_ForwardsOnlyTheWritesOfOtherHomes(t *testing.T) {
+	a, _, _, _ := pair(t)
+	ctx := metadata.AppendToOutgoingContext(t.Context(), batch.OmitHeader, batch.OmitValue)
+	results, err := sendBatches(ctx, a, []*pb.BatchedWrite{batchedPut(putConfig("dc2/a", "1", nil)), batchedPut(putConfig("b", "1", nil))})
+	for i, home := range []string{"dc2", "dc1"} {
+		got := &pb.PutConfigResponse{}
+		err := errors.Join(err, batchedError(results[i]), proto.Unmarshal(results[i].GetResponse(), got))
+		if err != nil || got.GetHeader().GetRegion() != home || got.GetConfig() != nil {
+			t.Errorf("write %d: %v, %v", i, got, err)
 		}
 	}
 }

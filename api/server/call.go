@@ -36,6 +36,9 @@ type call struct {
 	namespace registry.NamespaceKey
 	// visit is nil unless the client lists several servers, and does not know that this one is of its region.
 	visit *visitor.Visit
+	// before is the view from before a write in a federated region, and rejoining is Server.rejoining at that time.
+	before    *registry.View
+	rejoining bool
 }
 
 // httpCall holds the parts of an HTTP request that the chain uses.

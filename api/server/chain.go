@@ -47,6 +47,9 @@ func (s *Server) chain(ctx context.Context, c *call, describe func(admitted bool
 		if p := recover(); p != nil {
 			err = s.recovered(c, p)
 		}
+		if errors.Is(err, errDeferred) {
+			return // batchedCall.resume finishes the call
+		}
 		if err != nil {
 			describe(admitted)
 		}
@@ -61,25 +64,27 @@ func (s *Server) chain(ctx context.Context, c *call, describe func(admitted bool
 
 // serveUnary serves a unary call over gRPC or HTTP. A call without a deadline gets none here: the region bounds a
 // write in the log, and the reads that wait bound themselves.
-func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*envelope) error, h *httpCall) (resp any, err error) {
-	c := newCall(u.row, h)
+func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*envelope) error, h *httpCall) (any, error) {
+	return s.serveCall(ctx, u, newCall(u.row, h), decode)
+}
+
+func (s *Server) serveCall(ctx context.Context, u *unaryMethod, c *call, decode func(*envelope) error) (resp any, err error) {
 	describe := func(admitted bool) {
 		if !admitted {
 			c.audited.target = decodeTarget(ctx, u, decode)
 		}
 	}
 	err = s.chain(ctx, c, describe, func(ctx context.Context) (err error) {
-		if resp, err = u.handle(ctx, s, c, decode); err == nil {
-			c.audited.response = resp
-			c.visit.MarkResponse(resp)
+		if resp, err = u.handle(ctx, s, c, decode); !errors.Is(err, errDeferred) {
+			resp, err = u.conclude(ctx, s, c, resp, err)
 		}
 		return err
 	})
 	return resp, err
 }
 
-// handle decodes and validates an admitted call, and runs its handler or forwards it.
-func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode func(*envelope) error) (resp any, err error) {
+// handle decodes and validates an admitted call, and runs its handler unless the call belongs elsewhere.
+func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode func(*envelope) error) (any, error) {
 	if c.RequestID != "" && c.http == nil {
 		// Back comes what the client brought: a header costs a call of some microseconds more at both ends, and an id
 		// that was minted here matters when the call failed, where the error carries it. It fails only outside a gRPC
@@ -87,13 +92,10 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		_ = grpc.SetHeader(ctx, metadata.MD{requestIDHeader: []string{c.RequestID}})
 	}
 	if s.cfg.Homes != nil && c.row.Class == core.ClassWrite && !c.row.etcd {
-		before := s.cfg.Views.View()
-		defer func() { err = s.core.Writes.ReportOutage(&c.shared, before, resp, err) }()
+		c.before = s.cfg.Views.View()
 	}
-	if s.rejoining(ctx) {
-		defer func() { err = withheldWhileRejoining(c.row, err) }()
-	}
-	resp, err = u.call(u.impl, ctx, func(req any) error {
+	c.rejoining = s.rejoining(ctx)
+	return u.call(u.impl, ctx, func(req any) error {
 		c.in.msg, c.shared.Request = req, req
 		if err := decode(&c.in); err != nil {
 			return err
@@ -117,6 +119,27 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		c.tried, err = s.core.Forwards.Elsewhere(ctx, c.shared)
 		return err
 	}, nil)
+}
+
+// conclude turns what the handler has returned into the result of the call.
+func (u *unaryMethod) conclude(ctx context.Context, s *Server, c *call, resp any, err error) (any, error) {
+	c.shared.Defer = nil // a handler that runs again waits for its write
+	resp, err = u.complete(ctx, s, c, resp, err)
+	if c.rejoining {
+		err = withheldWhileRejoining(c.row, err)
+	}
+	if c.before != nil {
+		err = s.core.Writes.ReportOutage(&c.shared, c.before, resp, err)
+	}
+	if err == nil {
+		c.audited.response = resp
+		c.visit.MarkResponse(resp)
+	}
+	return resp, err
+}
+
+// complete repeats or forwards a call that belongs elsewhere, and adds what all responses have.
+func (u *unaryMethod) complete(ctx context.Context, s *Server, c *call, resp any, err error) (any, error) {
 	if errors.Is(err, record.ErrHeld) || s.missedMove(s, c, err) {
 		resp, err = u.inItsStore(ctx, s, c)
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"supercluster/api/core"
 	"supercluster/internal/testutil/memregion"
 	"supercluster/region"
 	"supercluster/region/backup"
@@ -143,4 +144,27 @@ func (f *fakeViews) Wait(ctx context.Context, at record.Positions) error {
 // Follow reports that everything has changed, because a held view does not match the region's changes.
 func (f *fakeViews) Follow(ctx context.Context, fn func(*registry.View, registry.Changes) error) error {
 	return f.r.Views().Follow(ctx, func(*registry.View, registry.Changes) error { return fn(f.View(), registry.Changes{All: true}) })
+}
+
+// fakeQueue proposes nothing before Flush.
+type fakeQueue struct {
+	region core.Region
+	mu     sync.Mutex
+	queued []func()
+}
+
+func (q *fakeQueue) Submit(ctx context.Context, op record.Op, done func(record.Result, error)) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.queued = append(q.queued, func() { done(q.region.Propose(ctx, op)) })
+	return nil
+}
+
+func (q *fakeQueue) Flush() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, propose := range q.queued {
+		go propose()
+	}
+	q.queued = nil
 }

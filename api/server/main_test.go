@@ -60,6 +60,9 @@ func newHarness(t testing.TB, change ...func(*Config)) *harness {
 	for _, fn := range change {
 		fn(&cfg)
 	}
+	if cfg.Queue == nil {
+		cfg.Queue = &fakeQueue{region: cfg.Region}
+	}
 	s, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)

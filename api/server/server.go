@@ -75,6 +75,9 @@ type Config struct {
 	AllowLinkLocal bool
 	IsServer       func(netip.AddrPort) bool
 
+	// Queue takes the batched puts for Region. If it is nil, each has a goroutine that calls Region.Propose.
+	Queue Queue
+
 	Region     native.Region
 	Views      native.Views
 	Members    native.Members  // nil: they can not change

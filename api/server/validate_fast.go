@@ -39,6 +39,8 @@ func sound(msg proto.Message) bool {
 			max(len(m.Tenant), len(m.Namespace), len(m.Service), len(m.Port), len(m.Zone), len(m.Region)) <= maxLabel
 	case *pb.RegisterInstanceRequest:
 		return soundInstance(m.Instance) && soundOptions(m.Options)
+	case *pb.StreamWritesRequest: // it has no rules; package batches applies its limits
+		return true
 	case *pb.PutConfigRequest:
 		return soundConfig(m.Config) && soundOptions(m.Options)
 	default:

@@ -54,12 +54,22 @@ type pending struct {
 	ctx      context.Context // of the caller; only reap looks at it
 	deadline time.Time
 	state    atomic.Int32
-	done     chan answer
+	// The answer goes to done, or to notify if no goroutine waits for it.
+	done   chan answer
+	notify func(record.Result, error)
 }
 
 // answer ends the wait of the caller, unless it has ended.
 func (p *pending) answer(a answer) {
 	if p.state.Swap(opAnswered) != opAnswered {
+		p.deliver(a)
+	}
+}
+
+func (p *pending) deliver(a answer) {
+	if p.notify != nil {
+		p.notify(a.result, a.err)
+	} else {
 		p.done <- a
 	}
 }
@@ -108,28 +118,40 @@ func newGrouper(replica, boot uint64, maxGroups int, log *slog.Logger, m *metric
 
 // propose queues one operation and waits for its result.
 func (g *grouper) propose(ctx context.Context, op record.Op) (record.Result, error) {
-	if err := ctx.Err(); err != nil {
-		return record.Result{}, g.notProposed(err)
-	}
-	if g.leader.outage() {
-		return record.Result{}, g.leader.noWrite()
-	}
-	p := &pending{op: op, size: opSize(&op), ctx: ctx, done: g.answers.Get().(chan answer)}
-	if limit := record.MaxBytes([]record.Op{op}); p.size > limit {
-		return record.Result{}, fault.New(fault.TooLarge, "an operation of %d bytes exceeds the limit of %d", p.size, limit)
-	}
-	now := time.Now()
-	p.deadline = now.Add(g.leader.timeout.Extend(defaultTimeout, 3))
-	if deadline, bounded := ctx.Deadline(); bounded {
-		p.deadline = minTime(answerBy(deadline, now), now.Add(maxTimeout))
-	}
-	if err := g.enqueue(p, now); err != nil {
+	p := &pending{op: op, ctx: ctx, done: g.answers.Get().(chan answer)}
+	defer g.answers.Put(p.done) // the state of p allows only one answer
+	if err := g.submit(p); err != nil {
 		return record.Result{}, err
 	}
 	a := <-p.done // reap answers when the caller's context or deadline ends: one timer for all callers
-	// The state of p allows only one answer.
-	g.answers.Put(p.done)
 	return a.result, a.err
+}
+
+// submit queues an operation. Unless it returns an error, the operation gets exactly one answer.
+func (g *grouper) submit(p *pending) error {
+	if err := p.ctx.Err(); err != nil {
+		return g.notProposed(err)
+	}
+	if g.leader.outage() {
+		return g.leader.noWrite()
+	}
+	p.size = opSize(&p.op)
+	if limit := record.MaxBytes([]record.Op{p.op}); p.size > limit {
+		return fault.New(fault.TooLarge, "an operation of %d bytes exceeds the limit of %d", p.size, limit)
+	}
+	now := time.Now()
+	p.deadline = now.Add(g.leader.timeout.Extend(defaultTimeout, 3))
+	if deadline, bounded := p.ctx.Deadline(); bounded {
+		p.deadline = minTime(answerBy(deadline, now), now.Add(maxTimeout))
+	}
+	return g.enqueue(p, now)
+}
+
+// flush has the submitted operations proposed.
+func (g *grouper) flush() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.wake()
 }
 
 // notProposed is the error for an operation that was still queued at its end.
@@ -170,7 +192,9 @@ func (g *grouper) enqueue(p *pending, now time.Time) error {
 	}
 	g.queueOf(&p.op, p.size).push(p)
 	g.reaper.arm(now, minTime(p.deadline, now.Add(reapEvery)))
-	g.wake()
+	if p.notify == nil {
+		g.wake()
+	}
 	return nil
 }
 

@@ -83,6 +83,39 @@ func within(d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), d)
 }
 
+func TestGrouper_SubmittedOperationsShareAnEntry(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := newWorkbench(t, 1, nil)
+		synctest.Wait()
+		answers := make(chan error, 20)
+		submit := func(ctx context.Context, id string) {
+			if err := b.g.submit(&pending{op: put(id), ctx: ctx, notify: func(_ record.Result, err error) { answers <- err }}); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		for i := range 10 {
+			submit(t.Context(), fmt.Sprint(i))
+		}
+		short, cancel := within(time.Second)
+		defer cancel()
+		submit(short, "late")
+		if err := <-answers; !fault.Is(err, fault.Deadline) {
+			t.Errorf("an operation that is queued at its deadline: %v", err)
+		}
+		b.g.flush()
+		for range 10 {
+			if err := <-answers; err != nil {
+				t.Error(err)
+			}
+		}
+		b.stop()
+		if groups := b.log.entries(); len(groups) != 1 || len(groups[0].Ops) != 10 || len(answers) != 0 {
+			t.Errorf("%d groups, and %d further answers", len(groups), len(answers))
+		}
+	})
+}
+
 func TestGrouper_QueuesWhileAGroupIsInFlight(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := newWorkbench(t, 1, nil)

@@ -119,6 +119,15 @@ func (n *Node) Propose(ctx context.Context, op record.Op) (record.Result, error)
 	return n.grouper.propose(ctx, op)
 }
 
+// Submit is Propose without the wait. Unless it returns an error, it calls done once, from any goroutine. done must neither
+// block nor call the node. The operation may stay queued until Flush, so that several share a log entry.
+func (n *Node) Submit(ctx context.Context, op record.Op, done func(record.Result, error)) error {
+	return n.grouper.submit(&pending{op: op, ctx: ctx, notify: done})
+}
+
+// Flush has the submitted operations proposed.
+func (n *Node) Flush() { n.grouper.flush() }
+
 // ProposeRaw puts bytes into the log as they are and does not wait. It is for tests of entries that no version writes.
 func (n *Node) ProposeRaw(command []byte) error {
 	<-n.running

@@ -66,7 +66,7 @@ func (g *grouper) reap() {
 		case cause == nil:
 			waiting, next = true, minTime(next, p.deadline)
 		case p.state.CompareAndSwap(state, opAnswered):
-			p.done <- answer{err: errorFor(cause)}
+			p.deliver(answer{err: errorFor(cause)})
 		}
 	}
 	for i := range g.queues {

@@ -43,9 +43,11 @@ type fixture struct {
 	running           sync.WaitGroup
 }
 
+func always(string) bool { return true }
+
 func setup(t *testing.T) *fixture {
 	f := &fixture{t: t, server: grpc.NewServer(), stopping: make(chan struct{}), release: make(chan struct{})}
-	f.service = &Service{Call: f.call, Stopping: f.stopping, SendTimeout: time.Hour}
+	f.service = &Service{Call: f.serve, Defers: always, Flush: func() {}, Stopping: f.stopping, SendTimeout: time.Hour}
 	pb.RegisterBatchServiceServer(f.server, f.service)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	f.check(err)
@@ -59,7 +61,7 @@ func setup(t *testing.T) *fixture {
 		_ = f.Close()
 		f.server.Stop()
 		f.running.Wait()
-		wait.For(t, time.Minute, "the workers to exit", func() bool { return f.service.workers.Load() == 0 })
+		wait.For(t, time.Minute, "the workers to exit", func() bool { return f.service.workers.Load()+f.service.writes.Load() == 0 })
 	})
 	f.batched(t.Context(), "open")
 	return f
@@ -81,7 +83,17 @@ func (f *fixture) Invoke(ctx context.Context, _ string, _, reply any, _ ...grpc.
 	return nil
 }
 
-func (f *fixture) call(ctx context.Context, _ string, request []byte) ([]byte, error) {
+// serve runs half of the writes when they start, and defers the others.
+func (f *fixture) serve(w *Write) {
+	run := func() { w.Finish(f.call(w, w.Request)) }
+	if w.Deferrable && w.Id%2 == 0 {
+		w.Continue(run)
+	} else {
+		run()
+	}
+}
+
+func (f *fixture) call(ctx *Write, request []byte) ([]byte, error) {
 	in := &wrapperspb.StringValue{}
 	if err := proto.Unmarshal(request, in); err != nil {
 		return nil, err
@@ -98,6 +110,8 @@ func (f *fixture) call(ctx context.Context, _ string, request []byte) ([]byte, e
 	case "deadline":
 		deadline, _ := ctx.Deadline()
 		in.Value = time.Until(deadline).Round(time.Hour).String()
+	case "omit":
+		in.Value = strconv.FormatBool(ctx.OmitConfig)
 	case "conflict":
 		return nil, fault.New(fault.Conflict, "changed").WithRevision(7).WithHint("read it")
 	}
@@ -115,8 +129,8 @@ func (f *fixture) put(ctx context.Context, text string, opts ...grpc.CallOption)
 }
 
 // batched repeats put until a stream carries it.
-func (f *fixture) batched(ctx context.Context, text string) (got string) {
-	wait.For(f.t, time.Minute, "a batched write", func() bool { got = f.put(ctx, text); return got != "single" })
+func (f *fixture) batched(ctx context.Context, text string, opts ...grpc.CallOption) (got string) {
+	wait.For(f.t, time.Minute, "a batched write", func() bool { got = f.put(ctx, text, opts...); return got != "single" })
 	return got
 }
 
@@ -169,6 +183,12 @@ func TestWrites_KeepTheirDeadlinesAndCancellation(t *testing.T) {
 	f.want(<-kept, "slow")
 }
 
+func TestWrites_OmitTheEntryOnlyIfAsked(t *testing.T) {
+	f := setup(t)
+	f.want(f.batched(t.Context(), "omit", batch.OmitConfig{}), "true")
+	f.want(f.batched(t.Context(), "omit"), "false")
+}
+
 func TestWrites_ThatNeedASingleCall(t *testing.T) {
 	f, ctx := setup(t), t.Context()
 	f.want(f.put(ctx, strings.Repeat("x", batch.MaxWriteBytes)), "single")
@@ -213,9 +233,9 @@ func TestLimits_RejectOnlyTheExcess(t *testing.T) {
 			t.Errorf("%v, want %q", r, text)
 		}
 	}
-	f.service.workers.Add(maxWorkers)
+	f.service.writes.Add(maxWrites)
 	rejected(1, "this node has reached its limit", true)
-	f.service.workers.Add(-maxWorkers)
+	f.service.writes.Add(-maxWrites)
 	full := &pb.StreamWritesRequest{}
 	for id := range uint64(batch.MaxWrites) {
 		full.Writes = append(full.Writes, &pb.BatchedWrite{Id: id, Method: method, Request: slow})

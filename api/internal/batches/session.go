@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,50 +16,54 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/protocol/batch"
 )
 
 const (
 	// maxTimeoutMicros keeps a timeout from overflowing.
 	maxTimeoutMicros = uint64(24 * time.Hour / time.Microsecond)
-	// maxUnsent limits the results that wait for a client that does not read.
-	maxUnsent = 256
+	// maxSharedBytes limits the request of a write that shares a goroutine. The validation of a larger one would delay the others.
+	maxSharedBytes = 4 << 10
 	// releaseInterval is how often the idle workers of a stream exit.
 	releaseInterval = 10 * time.Second
 )
 
-// job is a write that has been accepted.
-type job struct {
-	*pb.BatchedWrite
-	ctx    context.Context
-	cancel context.CancelFunc
-}
-
-// session serves one stream. One goroutine receives batches, a worker runs each write, and the
-// handler's goroutine sends the results.
+// session serves one stream. One goroutine receives batches, workers run the writes, and the handler's goroutine sends the results.
 type session struct {
-	service *Service
-	stream  pb.BatchService_StreamWritesServer
-	base    context.Context
-	// idle passes a job to a waiting worker, whose stack has already grown. The zero job ends a worker.
-	idle    chan job
-	results chan *pb.BatchedResult
+	service    *Service
+	stream     pb.BatchService_StreamWritesServer
+	base       context.Context
+	omitConfig bool
+	// starting runs deferrable writes up to their proposal, and finishing from their result on.
+	starting, finishing lane
+	// idle passes a function to a waiting worker, whose stack has already grown. nil ends a worker.
+	idle chan func()
+	// ready signals that there are results, and sent that some have been taken.
+	ready, sent chan struct{}
 	// ended is closed when no more results are sent.
-	ended   chan struct{}
-	workers sync.WaitGroup
+	ended               chan struct{}
+	unfinished, workers sync.WaitGroup
 
 	mu     sync.Mutex
 	closed bool
-	// owed counts the writes whose results have not been sent.
-	owed    int
-	running map[uint64]context.CancelFunc
+	// owed counts the writes whose results have not been sent, and counted those of them that are in Service.writes.
+	owed, counted int
+	running       map[uint64]*Write
+	results       []*pb.BatchedResult
 }
 
-func newSession(service *Service, stream pb.BatchService_StreamWritesServer) *session {
-	return &session{
-		service: service, stream: stream, base: callContext(stream.Context()), running: map[uint64]context.CancelFunc{},
-		idle: make(chan job), results: make(chan *pb.BatchedResult, maxUnsent), ended: make(chan struct{}),
+func newSession(service *Service, stream pb.BatchService_StreamWritesServer, omitConfig bool) *session {
+	s := &session{
+		service: service, stream: stream, base: callContext(stream.Context()), omitConfig: omitConfig, running: map[uint64]*Write{},
+		idle: make(chan func()), ready: make(chan struct{}, 1), sent: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
+	s.starting.spawn, s.finishing.spawn, s.finishing.flush = s.spawn, s.spawn, s.announce
+	s.starting.flush = func() {
+		service.Flush()
+		s.announce()
+	}
+	return s
 }
 
 func (s *session) run() (err error) {
@@ -70,8 +75,8 @@ func (s *session) run() (err error) {
 	ctx, stopping := s.stream.Context(), s.service.Stopping
 	for closing := false; !closing || !s.close(); {
 		select {
-		case first := <-s.results:
-			if err := s.send(s.collect(first)); err != nil {
+		case <-s.ready:
+			if err := s.send(s.collect()); err != nil {
 				return err
 			}
 		case err = <-received:
@@ -79,7 +84,7 @@ func (s *session) run() (err error) {
 		case <-stopping:
 			closing, stopping = true, nil
 		case <-release.C:
-			for s.offer(job{}) {
+			for s.offer(nil) {
 			}
 		case <-ctx.Done():
 			return ctx.Err()
@@ -88,8 +93,11 @@ func (s *session) run() (err error) {
 	return err
 }
 
-// send ends the stream if the client does not read, because its workers count toward the limit of the node.
-func (s *session) send(response *pb.StreamWritesResponse) error {
+// send ends the stream if the client does not read, because its writes count toward the limit of the node.
+func (s *session) send(results []*pb.BatchedResult) error {
+	if len(results) == 0 {
+		return nil
+	}
 	aborted := make(chan error, 1)
 	timer := time.AfterFunc(s.service.SendTimeout, func() {
 		err := fault.New(fault.SlowConsumer, "the client did not read for %s", s.service.SendTimeout).
@@ -97,7 +105,7 @@ func (s *session) send(response *pb.StreamWritesResponse) error {
 		core.CallFrom(s.stream.Context()).Abort(err)
 		aborted <- err
 	})
-	err := s.stream.Send(response)
+	err := s.stream.Send(&pb.StreamWritesResponse{Results: results})
 	if !timer.Stop() {
 		return <-aborted // Abort must not run after the handler has returned
 	}
@@ -116,32 +124,67 @@ func (s *session) close() bool {
 func (s *session) end() {
 	s.mu.Lock()
 	s.closed = true
-	for _, cancel := range s.running {
-		cancel()
+	for _, w := range s.running {
+		w.cancel()
 	}
 	s.mu.Unlock()
 	close(s.ended)
+	s.unfinished.Wait()
+	s.service.writes.Add(-int64(s.counted))
 	close(s.idle)
 	s.workers.Wait()
 }
 
-// collect returns the results that are ready.
-func (s *session) collect(first *pb.BatchedResult) *pb.StreamWritesResponse {
-	runtime.Gosched() // lets the other writes of the same log entry finish
-	all := append(make([]*pb.BatchedResult, 0, 1+len(s.results)), first)
-	for size := len(first.Response); len(all) < cap(all) && size < batch.MaxBytes; {
-		next := <-s.results
-		all, size = append(all, next), size+len(next.Response)+len(next.Status)
-	}
+// announce has the results sent, if there are any.
+func (s *session) announce() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.owed -= len(all)
-	return &pb.StreamWritesResponse{Results: all}
+	if len(s.results) > 0 {
+		lifecycle.Wake(s.ready)
+	}
+}
+
+// collect returns the results that are ready.
+func (s *session) collect() []*pb.BatchedResult {
+	runtime.Gosched() // lets the other writes of the same log entry finish
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := 0
+	for size := 0; n < len(s.results) && size < batch.MaxBytes; n++ {
+		size += len(s.results[n].Response) + len(s.results[n].Status)
+	}
+	all := slices.Clone(s.results[:n])
+	if s.results = slices.Delete(s.results, 0, n); len(s.results) > 0 {
+		lifecycle.Wake(s.ready)
+	}
+	s.owed -= n
+	released := max(s.counted-s.owed, 0)
+	s.counted -= released
+	s.service.writes.Add(-int64(released))
+	lifecycle.Wake(s.sent)
+	return all
+}
+
+// awaitRoom keeps a client that does not read from adding rejections without limit. It returns false if the stream has ended.
+func (s *session) awaitRoom() bool {
+	for {
+		s.mu.Lock()
+		room := s.owed <= 2*batch.MaxWrites
+		s.mu.Unlock()
+		if room {
+			return true
+		}
+		select {
+		case <-s.sent:
+		case <-s.ended:
+			return false
+		}
+	}
 }
 
 func (s *session) receive() error {
 	const hint = "no write of this batch or a later one was started; send them in smaller batches on a new stream"
-	for {
+	for s.awaitRoom() {
 		request, err := s.stream.Recv()
 		switch {
 		case errors.Is(err, io.EOF):
@@ -153,21 +196,49 @@ func (s *session) receive() error {
 		case len(request.GetWrites()) > batch.MaxWrites:
 			return fault.New(fault.TooLarge, "a batch must not have more than %d writes (got %d)", batch.MaxWrites, len(request.GetWrites())).WithHint(hint)
 		}
-		now := time.Now()
-		for _, w := range request.GetWrites() {
-			if err := s.start(w, now); err != nil {
-				s.respond(&pb.BatchedResult{Id: w.GetId(), Status: encode(err), SendSeparately: !fault.Is(err, fault.Invalid)})
-			}
+		s.start(request)
+	}
+	return nil
+}
+
+// start passes the writes of a batch to workers, and applies its cancellations.
+func (s *session) start(request *pb.StreamWritesRequest) {
+	now, together := time.Now(), make([]func(), 0, len(request.GetWrites()))
+	defer func() { s.starting.add(together...) }()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, in := range request.GetWrites() {
+		s.owed++
+		if err := s.admit(in); err != nil {
+			s.results = append(s.results, &pb.BatchedResult{Id: in.GetId(), Status: encode(err), SendSeparately: !fault.Is(err, fault.Invalid)})
+			lifecycle.Wake(s.ready)
+			continue
 		}
-		s.cancel(request.GetCancel())
+		w := &Write{BatchedWrite: in, OmitConfig: s.omitConfig, session: s}
+		w.Deferrable = s.service.Defers != nil && s.service.Defers(in.Method) && len(in.Request) <= maxSharedBytes
+		if timeout := min(in.TimeoutMicros, maxTimeoutMicros); timeout > 0 {
+			w.deadline = now.Add(time.Duration(timeout) * time.Microsecond)
+		}
+		s.running[in.Id] = w
+		s.unfinished.Add(1)
+		if w.Deferrable {
+			together = append(together, func() { s.service.Call(w) })
+			continue
+		}
+		s.spawn(func() {
+			s.service.Call(w)
+			s.announce()
+		})
+	}
+	for _, id := range request.GetCancel() {
+		if w := s.running[id]; w != nil {
+			w.cancel()
+		}
 	}
 }
 
-// start passes a write to a worker. If it returns an error, the caller must send that as the result.
-func (s *session) start(w *pb.BatchedWrite, now time.Time) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.owed++
+// admit counts a write toward the limit of the node, or returns why it is not started.
+func (s *session) admit(w *pb.BatchedWrite) error {
 	switch {
 	case s.closed:
 		return fault.New(fault.Unavailable, "this node is stopping; nothing was changed")
@@ -180,71 +251,48 @@ func (s *session) start(w *pb.BatchedWrite, now time.Time) error {
 	case s.owed > batch.MaxWrites:
 		return fault.New(fault.Busy, "a stream must not have more than %d unfinished writes", batch.MaxWrites)
 	}
-	j := job{BatchedWrite: w}
-	if timeout := min(w.GetTimeoutMicros(), maxTimeoutMicros); timeout > 0 {
-		j.ctx, j.cancel = context.WithDeadline(s.base, now.Add(time.Duration(timeout)*time.Microsecond))
-	} else {
-		j.ctx, j.cancel = context.WithCancel(s.base)
+	if s.service.writes.Add(1) > maxWrites {
+		s.service.writes.Add(-1)
+		return fault.New(fault.Busy, "this node has reached its limit of %d concurrent writes in batches", maxWrites)
 	}
-	if !s.offer(j) && !s.addWorker(j) {
-		j.cancel()
-		return fault.New(fault.Busy, "this node has reached its limit of %d concurrent writes in batches", maxWorkers)
-	}
-	s.running[w.GetId()] = j.cancel
+	s.counted++
 	return nil
 }
 
-// offer reports whether an idle worker has taken a job.
-func (s *session) offer(j job) bool {
+// offer reports whether an idle worker has taken a function.
+func (s *session) offer(f func()) bool {
 	select {
-	case s.idle <- j:
+	case s.idle <- f:
 		return true
 	default:
 		return false
 	}
 }
 
-func (s *session) addWorker(first job) bool {
-	if s.service.workers.Add(1) > maxWorkers {
-		s.service.workers.Add(-1)
-		return false
+// spawn runs a step of an unfinished write in a worker.
+func (s *session) spawn(step func()) {
+	if s.offer(step) {
+		return
 	}
+	kept := s.service.workers.Add(1) <= maxWrites
 	s.workers.Go(func() {
 		defer s.service.workers.Add(-1)
-		for j := first; j.BatchedWrite != nil; j = <-s.idle {
-			response, err := s.service.Call(j.ctx, j.Method, j.Request)
-			j.cancel()
-			s.respond(s.finish(j.Id, response, err))
+		for f := step; f != nil; f = <-s.idle {
+			f()
+			if !kept {
+				return
+			}
 		}
 	})
-	return true
 }
 
-func (s *session) finish(id uint64, response []byte, err error) *pb.BatchedResult {
+// finish stores the result of a write for the next announce.
+func (s *session) finish(result *pb.BatchedResult) {
 	s.mu.Lock()
-	delete(s.running, id)
+	delete(s.running, result.Id)
+	s.results = append(s.results, result)
 	s.mu.Unlock()
-	if err != nil {
-		return &pb.BatchedResult{Id: id, Status: encode(err)}
-	}
-	return &pb.BatchedResult{Id: id, Response: response}
-}
-
-func (s *session) respond(result *pb.BatchedResult) {
-	select {
-	case s.results <- result:
-	case <-s.ended:
-	}
-}
-
-func (s *session) cancel(ids []uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, id := range ids {
-		if cancel := s.running[id]; cancel != nil {
-			cancel()
-		}
-	}
+	s.unfinished.Done()
 }
 
 // encode returns the status of an error. It is never empty, which would mean success.

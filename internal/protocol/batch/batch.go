@@ -7,7 +7,11 @@
 // A Sender is safe for concurrent use.
 package batch
 
-import pb "supercluster/api/gen/supercluster/v1"
+import (
+	"google.golang.org/grpc"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
 
 const (
 	// MaxWrites limits the writes of a batch, and the unfinished writes of a stream.
@@ -17,6 +21,13 @@ const (
 	// MaxWriteBytes limits the request of one write. A larger one would delay the others and save little.
 	MaxWriteBytes = 64 << 10
 )
+
+// OmitHeader, with the value OmitValue, is the metadata of a stream whose responses to PutConfig have no entry.
+// Release 0.4.0 sends the entry anyway.
+const OmitHeader, OmitValue = "x-omit", "config"
+
+// OmitConfig is the option of a call to PutConfig whose caller does not read the entry in the response.
+type OmitConfig struct{ grpc.EmptyCallOption }
 
 // Allows reports whether a method can be part of a batch. Transactions cannot, because they may read
 // large values. Neither can methods that return a credential or wait for a lock.

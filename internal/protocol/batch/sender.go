@@ -16,8 +16,8 @@ const (
 	// lifetime is how long a stream accepts writes. It lets connections drain and idle streams close,
 	// and it is the pause before a server that has rejected a stream is asked again.
 	lifetime = 5 * time.Second
-	// maxStreams limits the streams that accept writes. Each token has its own.
-	maxStreams = 16
+	// maxStreams limits the streams that accept writes. Each token has its own, and another for OmitConfig.
+	maxStreams = 32
 )
 
 // errSeparately means that a write has not been started, and must be sent as a single call.
@@ -58,8 +58,8 @@ func (s *Sender) Writing() bool { return s.writing.Load() > 0 }
 func (s *Sender) Invoke(ctx context.Context, method string, request, reply any, opts ...grpc.CallOption) error {
 	if Allows(method) {
 		defer s.writing.Add(-1)
-		if s.writing.Add(1) > 1 && withoutEffect(opts) {
-			if err := s.batch(ctx, method, request, reply); !errors.Is(err, errSeparately) {
+		if s.writing.Add(1) > 1 {
+			if err := s.batch(ctx, method, request, reply, opts); !errors.Is(err, errSeparately) {
 				return err
 			}
 		}
@@ -67,23 +67,28 @@ func (s *Sender) Invoke(ctx context.Context, method string, request, reply any, 
 	return s.conn.Invoke(ctx, method, request, reply, opts...)
 }
 
-// withoutEffect reports whether a call has only the option that generated clients add.
-func withoutEffect(opts []grpc.CallOption) bool {
+// readOptions returns false if a call has an option that needs a single call.
+func readOptions(opts []grpc.CallOption) (omitConfig, ok bool) {
 	for _, opt := range opts {
-		if _, ok := opt.(grpc.StaticMethodCallOption); !ok {
-			return false
+		switch opt.(type) {
+		case grpc.StaticMethodCallOption: // generated clients add it
+		case OmitConfig:
+			omitConfig = true
+		default:
+			return false, false
 		}
 	}
-	return true
+	return omitConfig, true
 }
 
-func (s *Sender) batch(ctx context.Context, method string, request, reply any) error {
+func (s *Sender) batch(ctx context.Context, method string, request, reply any, opts []grpc.CallOption) error {
+	omitConfig, ok := readOptions(opts)
 	in, isRequest := request.(proto.Message)
 	out, isReply := reply.(proto.Message)
-	if !isRequest || !isReply || ctx.Err() != nil || proto.Size(in) > MaxWriteBytes {
+	if !ok || !isRequest || !isReply || ctx.Err() != nil || proto.Size(in) > MaxWriteBytes {
 		return errSeparately
 	}
-	st := s.streamFor(ctx)
+	st := s.streamFor(ctx, omitConfig)
 	if st == nil || !st.open.Load() {
 		return errSeparately
 	}
@@ -96,7 +101,10 @@ func (s *Sender) batch(ctx context.Context, method string, request, reply any) e
 }
 
 // headers is the metadata that the writes of a stream have in common.
-type headers struct{ authorization, forward string }
+type headers struct {
+	authorization, forward string
+	omitConfig             bool
+}
 
 // headersOf returns false if a call has other metadata, such as a trace context.
 func headersOf(md metadata.MD) (h headers, ok bool) {
@@ -116,12 +124,13 @@ func headersOf(md metadata.MD) (h headers, ok bool) {
 }
 
 // streamFor returns the stream for the metadata of a call, or nil. A new stream opens in the background.
-func (s *Sender) streamFor(ctx context.Context) *stream {
+func (s *Sender) streamFor(ctx context.Context, omitConfig bool) *stream {
 	md, _ := metadata.FromOutgoingContext(ctx)
 	key, ok := headersOf(md)
 	if !ok {
 		return nil
 	}
+	key.omitConfig = omitConfig
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if st := s.streams[key]; st != nil || len(s.streams) >= maxStreams || s.ctx.Err() != nil {
@@ -137,6 +146,9 @@ func (s *Sender) streamFor(ctx context.Context) *stream {
 func (s *Sender) keep(st *stream, key headers, md metadata.MD) {
 	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(s.ctx, md))
 	defer cancel()
+	if key.omitConfig {
+		ctx = metadata.AppendToOutgoingContext(ctx, OmitHeader, OmitValue)
+	}
 	s.running.Go(func() { st.run(ctx, s.conn) })
 	select {
 	case <-time.After(lifetime):
