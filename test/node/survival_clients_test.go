@@ -184,14 +184,15 @@ func TestSurvival_ClientsWriteOnceAndOnlyToMembers(t *testing.T) {
 		t.Errorf("the second page is %v", rest)
 	}
 
-	// The servers refuse by themselves: an ordinary namespace, a client of a region outside the group, and such a server.
+	// The servers refuse by themselves: an ordinary namespace, a client of an unknown region, and a server outside the group.
+	// A region outside the group that shares the tenant has no locks of its own there, so its clients are served.
 	for _, call := range []struct {
 		to              int
 		from, namespace string
 	}{{1, "dc1", "plain"}, {1, "dc4", "default"}, {1, "dc9", "default"}, {3, "dc1", "default"}} {
 		visit := metadata.AppendToOutgoingContext(ctx, "x-failover", "region "+call.from)
 		_, err := pb.NewLockServiceClient(all[call.to].nativeConn()).GetLock(visit, &pb.GetLockRequest{Namespace: call.namespace, Name: "l"})
-		if err == nil || !strings.Contains(err.Error(), "cannot fail over") {
+		if served := call.from == "dc4"; served != (err == nil) || !served && !strings.Contains(err.Error(), "cannot fail over") {
 			t.Errorf("%+v returned %v", call, err)
 		}
 	}
