@@ -26,6 +26,10 @@ type Data interface {
 	Work(o DataOrder, progress *pb.MoveProgress) error
 	// End forgets the results of Work. With thaw, the region serves its data again and withdraws the copies, unless it has begun to leave.
 	End(ctx context.Context, dryRun, thaw bool) error
+	// CheckWithdrawn fails while another region has copies that this one may still withdraw.
+	CheckWithdrawn() error
+	// Keep makes the copies that a region has sent data of this one, and reports whether there were any.
+	Keep(ctx context.Context, region [16]byte) (bool, error)
 	// Answer answers Adopter.AskAboutData in the new home.
 	Answer(context.Context, DataCall) ([]byte, error)
 }
@@ -78,6 +82,19 @@ func (a *Adopter) moveData(o RegionOrder, write bool, progress *pb.MoveProgress)
 		return nil
 	}
 	return a.cfg.Data().Work(DataOrder{o, write}, progress)
+}
+
+// keepData prevents a lost region from withdrawing its copies when it returns, because its clients use them meanwhile.
+func (t *takeover) keepData(ctx context.Context) error {
+	if t.cfg.Data == nil || t.DryRun {
+		return nil
+	}
+	found, err := t.cfg.Data().Keep(ctx, t.Region)
+	if found {
+		t.warn("what an unfinished retirement of region %s has copied here now stays, also if that region returns; it may be incomplete",
+			t.cfg.Peers.Name(t.Region))
+	}
+	return err
 }
 
 // AskAboutData calls the new home on the direct link. It sends the global ID of the tenant, a line each for the namespace and the

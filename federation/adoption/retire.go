@@ -185,8 +185,11 @@ func (a *Adopter) AnswerLeave(ctx context.Context, peer [16]byte, payload []byte
 	if _, err := a.cfg.Here.Store.Linearize(ctx); err != nil {
 		return err
 	}
-	if err := a.CheckLeaving(peer, 0); err != nil || payload[0] == leaveProbe {
+	if err := a.CheckLeaving(peer, 0); err != nil || payload[0] == leaveProbe && a.cfg.Data == nil {
 		return err
+	}
+	if payload[0] == leaveProbe { // the caller could pass those copies on, or take them for its own
+		return a.cfg.Data().CheckWithdrawn()
 	}
 	name := a.cfg.Peers.Name(peer)
 	err := a.eachSpace(func(s *space) error {

@@ -62,6 +62,9 @@ func (a *Adopter) TakeOver(ctx context.Context, o RegionOrder) (*pb.MoveProgress
 			return err
 		}
 		err := t.takeAccess(ctx)
+		if err == nil {
+			err = t.keepData(ctx)
+		}
 		if err == nil && !o.DryRun && a.cfg.TookOver != nil {
 			a.cfg.TookOver()
 		}

@@ -105,15 +105,20 @@ func (p *Policy) AdoptedFrom(tenant uint32, origin string) bool {
 
 // Superseded reports whether a token was adopted, so that the record of its origin never applies again.
 func (p *Policy) Superseded(tenant uint32, token *pb.SharedToken) bool {
+	return p.AdopterOf(tenant, token) != ""
+}
+
+// AdopterOf returns the ID of the home of an adopted token, or "".
+func (p *Policy) AdopterOf(tenant uint32, token *pb.SharedToken) string {
 	if token == nil || tree.Of(p.rules.adoptions).Len() == 0 {
-		return false
+		return ""
 	}
 	for a := range p.Adoptions(tenant) {
 		if _, listed := slices.BinarySearch(a.GetAccessors(), token.GetAccessor()); listed && a.Origin() == token.GetOrigin() {
-			return true
+			return a.Home()
 		}
 	}
-	return false
+	return ""
 }
 
 func (p *Policy) superseded(t *Token) bool {

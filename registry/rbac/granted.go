@@ -122,7 +122,8 @@ func (p *Policy) Parent(t *Token) *Token {
 		if parent, ok := p.Token(t.GetGrant().GetParent()); ok && p.IsOrigin(origin) && parent.IsRegional() {
 			return parent
 		}
-		return nil
+		parent, _ := p.AdoptedHere(AncestryOf(origin).SharedRoot())
+		return parent
 	}
 	// A parent is older than its child, which rules out cycles. Neither has a revision before it is stored.
 	if parent, ok := p.Token(t.GetGrant().GetParent()); ok && (parent.Created < t.Created || t.Created == 0 && parent.Created != 0) {
@@ -153,8 +154,12 @@ func (p *Policy) Supported(t *Token) bool {
 		if owner, ok := p.Setting(g.GetOwner()); g.GetOwner() != "" && (!ok || owner.Created != g.GetOwnerCreated()) {
 			return false
 		}
-		if g.GetParent() == "" || g.GetParentRegion() != "" && !p.IsOrigin(g.GetParentRegion()) {
+		if g.GetParent() == "" {
 			break
+		}
+		if origin := g.GetParentRegion(); origin != "" && !p.IsOrigin(origin) {
+			parent, adopted := p.AdoptedHere(AncestryOf(origin).SharedRoot())
+			return parent != nil || !adopted
 		}
 		if t = p.Parent(t); t == nil {
 			return false

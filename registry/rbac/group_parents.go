@@ -62,6 +62,25 @@ func (a Ancestry) Root(parent string) *pb.SharedToken {
 	return &pb.SharedToken{Origin: a.Region(), Accessor: cmp.Or(a.Shared, parent)}
 }
 
+// SharedRoot is Root if the parent has the roles of a shared token, and nil otherwise.
+func (a Ancestry) SharedRoot() *pb.SharedToken {
+	if a.Shared == "" {
+		return nil
+	}
+	return a.Root("")
+}
+
+// AdoptedHere reports whether this region has adopted a token, and returns that unless it has been revoked since.
+func (p *Policy) AdoptedHere(id *pb.SharedToken) (_ *Token, adopted bool) {
+	if home := p.AdopterOf(RegionID, id); home == "" || home != p.RegionID() {
+		return nil, false
+	}
+	if t := p.FindShared(id); t != nil && !p.Revoked(t) {
+		return t, true
+	}
+	return nil, true
+}
+
 // current lists the records under a prefix that are in the group or were adopted, and their replicas, whichever regions they name.
 func (p *Policy) current(prefix string) iter.Seq[*sharedRecord] {
 	return func(yield func(*sharedRecord) bool) {

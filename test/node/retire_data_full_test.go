@@ -60,14 +60,14 @@ func TestRetireData_AbandonedCopiesAreWithdrawn(t *testing.T) {
 	to.as(revoked.Token).hasEnded(t)
 	to.steps(t, []vaultStep{
 		{"GET auth/approle/role/cards", "", 404, ""},
-		{"GET transit/keys/cards", "", 404, ""},
+		{"GET transit/keys/cards", "", 200, ""},
 		{"GET secret/data/roles/cards", "", 404, ""},
 		{"PUT transit/decrypt/rotated", jsonOf("ciphertext", sealed), 200, cardNumber},
 	})
 	staying.worksAt(t, to)
 	dc2.run("!kv get dropped")
 	dc2.run("kv get changed", "later")
-	dc2.run("audit list --method WithdrawData --verb delete -o json", `"dropped"`, `"transit/keys/cards"`)
+	dc2.run("audit list --method WithdrawData --verb delete -o json", `"dropped"`, `"auth/approle/role/cards"`)
 
 	dc1.run("kv delete dropped")
 	dc1.run("kv put kept 2")

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"supercluster/federation/adoption"
+	"supercluster/internal/protocol/devmode"
 	"supercluster/region/record"
 )
 
@@ -66,11 +67,11 @@ func stringAtPath(t *testing.T, text, path string) string {
 type untilFrozen struct {
 	context.Context
 	cancel context.CancelFunc
-	site   sharingSite
+	node   *devmode.Node
 }
 
 func (c untilFrozen) Done() <-chan struct{} {
-	if c.site.Running().Live.View().HasHolds() {
+	if c.node.Live.View().HasHolds() {
 		c.cancel()
 	}
 	return c.Context.Done()
@@ -79,13 +80,18 @@ func (c untilFrozen) Done() <-chan struct{} {
 // interruptRetirement acts like a command that is killed once the data is frozen.
 func (s sharingSite) interruptRetirement(to sharingSite) {
 	s.t.Helper()
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
 	order := adoption.RegionOrder{Region: to.Running().Identity.RegionID, Principal: "ops", MoveData: true, Force: true}
+	interruptRetirement(s.t, s.Running(), order)
+}
+
+func interruptRetirement(t *testing.T, n *devmode.Node, order adoption.RegionOrder) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	for ctx.Err() == nil {
-		p, err := s.Running().Federation.Adopter().Retire(untilFrozen{ctx, cancel, s}, s.Running().Identity.RegionID, order)
+		p, err := n.Federation.Adopter().Retire(untilFrozen{ctx, cancel, n}, n.Identity.RegionID, order)
 		if p.GetDone() || err != nil && ctx.Err() == nil {
-			s.t.Fatalf("the retirement was not interrupted: %v", err)
+			t.Fatalf("the retirement was not interrupted: %v", err)
 		}
 	}
 }

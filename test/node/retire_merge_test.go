@@ -8,7 +8,7 @@ import (
 
 // vaultUser is what one region has under the paths that every region uses.
 type vaultUser struct {
-	name, ciphertext, login, token string
+	name, ciphertext, login, token, child, batch string
 }
 
 // useUsualMounts gives a region a transit key, a secret and an AppRole with one name. Its policy has a template.
@@ -24,6 +24,7 @@ func useUsualMounts(t *testing.T, v vaultEndpoint, name string) vaultUser {
 		{"POST sys/auth/approle", `{"type":"approle"}`, 204, ""},
 	})
 	policy := fmt.Sprintf(`path "secret/data/roles/{{identity.entity.aliases.%s.metadata.role_name}}" {capabilities=["read"]}
+		path "auth/token/create" {capabilities=["update"]}
 		path "transit/decrypt/*" {capabilities=["update"]}`, get(v, "GET sys/auth/approle", "", "data.accessor"))
 	v.want(t, "PUT sys/policies/acl/own", fmt.Sprintf(`{"policy":%q}`, policy), 204, "")
 	role := "auth/approle/role/" + name
@@ -32,6 +33,8 @@ func useUsualMounts(t *testing.T, v vaultEndpoint, name string) vaultUser {
 	u.login = fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`, get(v, "GET "+role+"/role-id", "", "data.role_id"),
 		get(v, "POST "+role+"/secret-id", "", "data.secret_id"))
 	u.token = get(v.as(""), "POST auth/approle/login", u.login, "auth.client_token")
+	u.child = get(v.as(u.token), "POST auth/token/create", "{}", "auth.client_token")
+	u.batch = get(v.as(u.child), "POST auth/token/create", `{"type":"batch"}`, "auth.client_token")
 	return u
 }
 
@@ -39,7 +42,8 @@ func useUsualMounts(t *testing.T, v vaultEndpoint, name string) vaultUser {
 func (u vaultUser) worksAt(t *testing.T, v vaultEndpoint) {
 	t.Helper()
 	fresh := stringAtPath(t, v.as("").want(t, "POST auth/approle/login", u.login, 200, ""), "auth.client_token")
-	for _, token := range []string{u.token, fresh} {
+	v.as(u.batch).want(t, "GET secret/data/roles/"+u.name, "", 200, "of "+u.name)
+	for _, token := range []string{u.token, u.child, fresh} {
 		v.as(token).steps(t, []vaultStep{
 			{"GET secret/data/roles/" + u.name, "", 200, "of " + u.name},
 			{"GET secret/data/roles/other", "", 403, ""},
@@ -116,4 +120,33 @@ func TestRetireData_SealedHomeAndLimitedToken(t *testing.T) {
 	dc1.run(binding("admin"))
 	dc1.prints(retireWithData+" --force", "all peers have removed")
 	dc2.vaultAdmin().as(child).want(t, "GET secret/data/db", "", 200, "example")
+}
+
+func TestRetireData_HomeKeepsItsEtcdRoot(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, _ := startSharingSites(t, "vault", "etcd")
+	dc2.trustsFully(dc1)
+	for name, s := range map[string]sharingSite{"dc1": dc1, "dc2": dc2} {
+		etcd := s.etcdAs("", "")
+		importOK(etcd.Put(s.ctx, name, "value"))
+		for _, user := range []string{"root", name} {
+			importOK(etcd.UserAdd(s.ctx, user, "of "+name))
+			importOK(etcd.UserGrantRole(s.ctx, user, "root"))
+		}
+		importOK(etcd.AuthEnable(s.ctx))
+		s.put("same", "example")
+		s.compatible("PUT", s.Config.Listen.HTTP+"/v1/acl/policy", "", `{"Name":"same"}`)
+	}
+	dc1.run("!"+retireWithData, `secret "same"`, `Consul policy "same"`, "even if their contents are equal")
+	dc1.vaultAdmin().want(t, "DELETE secret/metadata/same", "", 204, "")
+	policy := dc1.compatible("GET", dc1.Config.Listen.HTTP+"/v1/acl/policy/name/same", "", "")
+	dc1.compatible("DELETE", dc1.Config.Listen.HTTP+"/v1/acl/policy/"+stringAtPath(t, policy, "ID"), "", "")
+
+	dc1.run(retireWithData+" --dry-run", "region dc2 keeps its own etcd user root")
+	dc1.run(retireWithData, "all peers have removed")
+	importOK(dc2.etcdAs("root", "of dc2").Get(dc2.ctx, "dc1"))
+	importOK(dc2.etcdAs("dc1", "of dc1").Get(dc2.ctx, "dc1"))
+	if _, err := dc2.etcdAs("", "").Authenticate(dc2.ctx, "root", "of dc1"); err == nil {
+		t.Error("the other password of root is valid")
+	}
 }

@@ -78,7 +78,7 @@ func TestSurvival_VaultAdministration(t *testing.T) {
 	child.policy(t, "wider", `path "secret/*" {capabilities=["read"]}`)
 	v.want(t, "LIST auth/token/accessors", "", 200, heir.Accessor)
 	dc1.checkInput("", "token list --all -o json", true, heir.Accessor)
-	dc1.rejects(returnToDC2, "depends on a token of region dc1")
+	dc1.rejects(returnToDC2, "1 on tokens of region dc1")
 	v.set(t, "sys/leases/revoke-prefix/auth/token/create", "")
 	child.hasEnded(t)
 	heir.hasEnded(t)

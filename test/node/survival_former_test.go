@@ -260,3 +260,31 @@ func TestSurvival_LeasesEndWithoutTheRegionOfTheirHolder(t *testing.T) {
 	dc1.do("token revoke regional")
 	db.awaitDropped(t, regional)
 }
+
+func TestSurvival_TurnsOffAfterTheParentsRegionHasRetired(t *testing.T) {
+	f := startFamily(t, 4)
+	dc1, dc2, dc4 := f.all[0], f.all[1], f.all[3]
+	db, parent := startVaultDatabase(t, dc1.vaultAPI()), f.parent("shared", "dc2", "dc2")
+	child, regional, login := f.childOf(parent), f.childOf(f.parent("regional", "", "")), db.issue(t, parent, "creds/app")
+	dc2.succeeds(replaceDC1)
+	dc1.awaitLeft()
+	dc2.rejects(returnToDC2, "3 on tokens of region dc1")
+	dc1.succeeds("region retire dc1 --to dc2 --move-data --force --yes")
+	importOK(0, f.Kill("dc1"))
+	dc4.shows("namespace federate default --home dc4 --survive node", ": 2 on tokens of region dc2, such")
+	dc2.succeeds(returnToDC2)
+
+	dc2.awaitVault(child, readTeam, "", "CANARY-new")
+	dc2.apply("{kind: binding, name: shared@dc1, regions: [dc2], roles: [reader], subjects: [{token: shared}]}")
+	dc2.vaultAPI().as(child).want(t, readTeam, "", 403, "")
+	dc2.apply("{kind: binding, name: shared@dc1, regions: [dc2], roles: [admin], subjects: [{token: shared}]}")
+	dc2.vaultAPI().as(child).want(t, readTeam, "", 200, "")
+	if !db.works(t, login.text("username"), login.text("password")) {
+		t.Error("a login has ended before its token")
+	}
+	dc2.do("token revoke shared@dc1")
+	dc2.vaultAPI().as(child).hasEnded(t)
+	db.vaultEndpoint = dc2.vaultAPI()
+	db.awaitDropped(t, login)
+	dc2.vaultAPI().as(regional).want(t, readTeam, "", 200, "")
+}

@@ -31,7 +31,7 @@ func TestSurvival_MergesTheDataOfItsMembers(t *testing.T) {
 	testca.Write(file, testca.New().Issue(testca.Names("shop.example")))
 	dc2.apply(fmt.Sprintf("{kind: certificate, name: shop, regions: [dc1], chain: %q, key: %q}",
 		importOK(os.ReadFile(file+".pem")), importOK(os.ReadFile(file+".key"))))
-	dc1.shows("certificate list", "shop.example")
+	dc1.shows("certificate list -o yaml", "shop.example")
 	etcd := func(r meshRegion) *clientv3.Client {
 		c := importOK(clientv3.New(clientv3.Config{Endpoints: []string{r.Config.Listen.Etcd}}))
 		t.Cleanup(func() { _ = c.Close() })
@@ -63,9 +63,28 @@ func TestSurvival_MergesTheDataOfItsMembers(t *testing.T) {
 		dc4.shows("kv get "+key, want)
 	}
 	dc4.wantConsul(http.MethodGet, "acl/policy/name/app", "", "key_prefix")
-	dc4.shows("certificate list", "shop.example")
+	dc4.shows("certificate list -o yaml", "shop.example")
 	importOK(etcd(dc4).UserGet(t.Context(), "app"))
 	for _, u := range users {
 		u.worksAt(t, dc4.vaultAPI())
 	}
+}
+
+func TestSurvival_KeepsOneEtcdRoot(t *testing.T) {
+	_, all := startVaultRegions(t, 3)
+	connect := func(r meshRegion) *clientv3.Client {
+		c := importOK(clientv3.New(clientv3.Config{Endpoints: []string{r.Config.Listen.Etcd}}))
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+	for _, r := range all[:2] {
+		etcd := connect(r)
+		importOK(etcd.UserAdd(t.Context(), "root", "of "+r.Config.Region))
+		importOK(etcd.UserGrantRole(t.Context(), "root", "root"))
+		importOK(etcd.AuthEnable(t.Context()))
+	}
+	all[1].do("kv put largest dc2")
+	all[0].shows(enableSurvival+" --dry-run", "only the etcd user root of region dc2 is kept")
+	all[0].succeeds(enableSurvival)
+	importOK(connect(all[0]).Authenticate(t.Context(), "root", "of dc2"))
 }

@@ -116,7 +116,7 @@ func (s *Service) principal(l Located) access.Principal {
 	}
 	p, parent := rbac.GrantedPrincipal(t), Located{policy.Parent(t), l.store, l.view}
 	shared := false
-	if parent.Token == nil {
+	if origin := g.GetParentRegion(); parent.Token == nil || origin != "" && !policy.IsOrigin(origin) {
 		parent, shared, _ = s.regionalParent(l)
 	}
 	if g.GetInherits() && parent.Token != nil {

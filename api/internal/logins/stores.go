@@ -129,11 +129,11 @@ func (s *Service) Origin(r *Realm) string {
 	return s.cfg.Core.Origin()
 }
 
-// regionalParent returns the parent of a token of the group if this region knows that, and whether the token has ended with it.
-// shared is set if the result is not a token of this region, but a shared one that gives the parent its roles.
+// regionalParent returns the parent of a token that is or was in the group if this region knows that, and whether the token has
+// ended with it. shared is set if the result is not a token of this region, but a shared one that gives the parent its roles.
 func (s *Service) regionalParent(l Located) (parent Located, shared, ended bool) {
 	g := l.GetGrant()
-	if g.GetParentRegion() == "" || l.store == s.cfg.Core {
+	if g.GetParentRegion() == "" || l.Policy().IsOrigin(g.GetParentRegion()) {
 		return parent, false, false
 	}
 	parent = locateIn(s.cfg.Core, byAccessor(g.GetParent()))
@@ -165,7 +165,7 @@ func (s *Service) ended(l Located) bool {
 	if Ended(l.view, l.Token, time.Now()) {
 		return true
 	}
-	for parent := l.Policy().Parent(l.Token); parent != nil && l.store != s.cfg.Core; parent = l.Policy().Parent(parent) {
+	for parent := l.Policy().Parent(l.Token); parent != nil; parent = l.Policy().Parent(parent) {
 		l.Token = parent
 	}
 	_, _, ended := s.regionalParent(l)

@@ -75,11 +75,23 @@ func (l *Lease) over(v *registry.View, now time.Time) bool {
 	if l.Ended || !now.Before(l.Expires) {
 		return true
 	}
-	if l.Holder.Accessor == "" || l.Holder.Region != "" && !v.Policy().IsOrigin(l.Holder.Region) {
+	if l.Holder.Accessor == "" {
 		return false
+	}
+	if l.Holder.Region != "" && !v.Policy().IsOrigin(l.Holder.Region) {
+		token, adopted := v.Policy().AdoptedHere(l.Holder.Shared())
+		return adopted && (token == nil || token.Expired(now))
 	}
 	token := l.Holder.Token(v.Policy())
 	return token == nil || v.Policy().Ended(token, now)
+}
+
+// Shared identifies the token of a holder if that is a shared one, and is nil otherwise.
+func (h *Holder) Shared() *pb.SharedToken {
+	if h.Origin == "" {
+		return nil
+	}
+	return &pb.SharedToken{Origin: h.Origin, Accessor: h.Accessor}
 }
 
 // Token returns the token of a holder, or nil.

@@ -138,12 +138,31 @@ func (t Table) AddNeeds(n Needs, record string, value []byte) {
 		m := t.withID(l.Mount)
 		n.Records[connectionName(m, l.Connection)], n.Secrets[adminSecret(m, l.Connection)] = true, true
 	}
-	m, sort, _ := t.locate(record)
+	m, sort, name := t.locate(record)
 	if m == nil {
 		return
 	}
 	n.Mounts[m.ID] = true
 	if k := (Key{}); sort == "key" && json.Unmarshal(value, &k) == nil {
 		n.Secrets[materialPrefix(m)+k.ID] = true
+	} else if r := (Role{}); sort == "role" && json.Unmarshal(value, &r) == nil {
+		n.Records[connectionName(m, r.Connection)] = true
+	} else if sort == "connection" {
+		n.Secrets[adminSecret(m, name)] = true
 	}
+}
+
+// AddSecretNeeds adds what a secret depends on if it is that of a static role.
+func (t Table) AddSecretNeeds(n Needs, name string, secret *pb.Secret) {
+	admin := cmp.Or(secret.GetRotation(), secret.GetStatus().GetPausedRotation()).GetPostgres().GetAdminSecret()
+	for _, m := range t.Mounts {
+		if role, ok := strings.CutPrefix(name, staticSecret(m, "")); ok && m.Type == Database {
+			n.Records[statementsName(m, role)], n.Records[connectionName(m, strings.TrimPrefix(admin, adminSecret(m, "")))] = true, true
+		}
+	}
+}
+
+// IsAdminSecret reports whether a name is that of the secret of a database connection.
+func (t Table) IsAdminSecret(name string) bool {
+	return slices.ContainsFunc(t.Mounts, func(m *Mount) bool { return m.Type == Database && strings.HasPrefix(name, adminSecret(m, "")) })
 }

@@ -55,6 +55,9 @@ type Merge struct {
 	// Run identifies an attempt to retire. With Withdraw, the call only asks for Space.Withdraw.
 	Run      uint64 `json:"run,omitempty"`
 	Withdraw bool   `json:"withdraw,omitempty"`
+	// List repeats Merged.List. Has says for each of Merged.Copies whether the sender still has the original.
+	List string `json:"list,omitempty"`
+	Has  []bool `json:"has,omitempty"`
 }
 
 // Offer is what a space sends in a merge.
@@ -162,7 +165,7 @@ func (o *Offer) takes(rec *record.Record) (bool, error) {
 		return o.takes(secret)
 	case kind == record.KindToken:
 		t := s.view.Policy().TokenAt(rec.Key)
-		return t != nil && !s.view.Policy().Ended(t, time.Now()), nil
+		return t != nil && !s.hasEnded(t), nil
 	case kind == record.KindSetting:
 		return state.RoutedName(rec) != "", nil
 	case o.member && (kind == record.KindSecret || kind == record.KindCertificate):
@@ -206,6 +209,18 @@ func (o *Offer) add(rec *record.Record) error {
 		}
 	}
 	return nil
+}
+
+// hasEnded also covers an adopted ancestor that was revoked, and whose adoption this region has passed on since.
+func (s *Space) hasEnded(t *rbac.Token) bool {
+	all, now := s.view.Policy(), time.Now()
+	ended := all.Ended(t, now)
+	for ; t != nil && !ended; t = all.Parent(t) {
+		if a := rbac.AncestryOf(t.GetGrant().GetParentRegion()); a.Origin != "" && !all.IsOrigin(a.Origin) {
+			_, ended = all.SharedParent(s.tenant, a, t.GetGrant().GetParent(), now)
+		}
+	}
+	return ended
 }
 
 // losesParent reports whether a token has a parent that does not move with it.

@@ -44,8 +44,14 @@ type Merged struct {
 	// Joins identifies which mounts and login methods of the two regions become one.
 	Joins string `json:"joins,omitempty"`
 	Room  Room   `json:"room,omitzero"`
-	// More is set if a withdrawal has not ended.
-	More bool `json:"more,omitempty"`
+	// KeepsRoot is set if etcd's user root of the sender is left out, because the receiver has its own.
+	KeepsRoot bool `json:"keeps_root,omitempty"`
+	// More is set if a withdrawal has not ended. List then may name its next step, which Space.Confirm must answer for Copies.
+	More   bool     `json:"more,omitempty"`
+	List   string   `json:"list,omitempty"`
+	Copies []Parcel `json:"copies,omitempty"`
+	// Stay names the copies that a step has not deleted.
+	Stay []string `json:"stay,omitempty"`
 	// Changed has the records that the call has stored or deleted, or has tried to, with the names that users know.
 	Changed []ID `json:"-"`
 }
@@ -74,10 +80,11 @@ type merging struct {
 	// The tables of the receiver, of the sender, and of both.
 	before, sent vaultengines.Table
 	after        vaultengines.Union
-	// renames turns the names of the sender's mounts and login methods into those of the receiver's, and templates its policies.
-	renames   map[string]string
-	templates *strings.Replacer
-	changes   []edited
+	// renames turns the names of the sender's mounts and login methods into those of the receiver's, accessors their accessors, and
+	// templates its policies.
+	renames, accessors map[string]string
+	templates          *strings.Replacer
+	changes            []edited
 	// mark stores how far a run has come, together with the changes.
 	mark *record.TxnOp
 }
@@ -87,6 +94,8 @@ type edited struct {
 	*Item
 	revision uint64
 	deletes  bool
+	// original is the name in the sender.
+	original []byte
 }
 
 // Accept checks or writes one call of a merge. The view must be current.
@@ -164,7 +173,7 @@ func (m *merging) plan(ctx context.Context, p Parcel) error {
 	case fits && old == nil:
 		revoked, err := m.hasArrived(x)
 		if !revoked {
-			m.changes = append(m.changes, edited{Item: x})
+			m.changes = append(m.changes, edited{Item: x, original: p.Name})
 			m.charge(x, p.Size)
 		}
 		return err
@@ -191,6 +200,10 @@ func (m *merging) plan(ctx context.Context, p Parcel) error {
 			return nil
 		}
 	}
+	if (x.ID == etcdRootUser || x.ID == etcdRootRole) && m.own.EtcdEnabledAt != 0 && m.From.EtcdEnabledAt != 0 { // each must have them
+		m.KeepsRoot = m.KeepsRoot || x.ID == etcdRootUser
+		return nil
+	}
 	m.conflict(x.ID)
 	return nil
 }
@@ -201,7 +214,7 @@ func (m *merging) planTable(old *record.Record) {
 		return
 	}
 	x := &Item{ID: tableID, Value: value}
-	m.changes = append(m.changes, edited{x, revisionOf(old), value == nil})
+	m.changes = append(m.changes, edited{Item: x, revision: revisionOf(old), deletes: value == nil})
 	if old == nil {
 		m.charge(x, 0)
 	} else {

@@ -68,10 +68,12 @@ func (m *merging) join() (err error) {
 		m.renames["mount/"+theirs+"/"], m.renames["/engine/"+theirs+"/"] = "mount/"+own+"/", "/engine/"+own+"/"
 	}
 	var templates []string
+	m.accessors = map[string]string{}
 	for _, theirs := range m.From.Methods {
 		if own := m.own.method(theirs.Path); own != nil && own.UUID != theirs.UUID {
 			const parameter = "identity.entity.aliases."
 			m.renames[ownedPrefix+theirs.UUID+"/"] = ownedPrefix + own.UUID + "/"
+			m.accessors[theirs.Accessor] = own.Accessor
 			templates = append(templates, parameter+theirs.Accessor+".", parameter+own.Accessor+".")
 		}
 	}
@@ -138,7 +140,10 @@ func differences(a, b map[string]any) (names []string) {
 func (m *merging) rename(x *Item) {
 	switch {
 	case x.Kind == record.KindToken:
-		change(x, func(t *pb.StoredToken) { m.renameOwner(t.GetGrant()) })
+		change(x, func(t *pb.StoredToken) {
+			m.renameOwner(t.GetGrant())
+			m.renameLogin(t.GetGrant())
+		})
 	case x.Kind == record.KindSetting && strings.HasPrefix(x.Name, vaultRealm+"policy/"):
 		x.Value = []byte(m.templates.Replace(string(x.Value)))
 	case x.Kind == record.KindVaultEngine && strings.HasPrefix(x.Name, "lease/"):
@@ -167,12 +172,20 @@ func (m *merging) renameOwner(g *pb.StoredGrant) {
 	}
 	g.Owner = m.renamed(g.GetOwner())
 	path, ok := strings.CutPrefix(g.GetOwner(), methodPrefix)
-	own := m.own.method(path)
-	if !ok || own == nil {
+	if own := m.own.method(path); ok && own != nil {
+		g.OwnerCreated = own.created
+	}
+}
+
+// renameLogin changes the accessor in the values for the templates of a token. The descendants of a login have those too.
+func (m *merging) renameLogin(g *pb.StoredGrant) {
+	var login struct{ Accessor string }
+	if loginSettings+g.GetApi()+"/" != vaultRealm || json.Unmarshal(g.GetRules(), &login) != nil {
 		return
 	}
-	g.OwnerCreated = own.created
-	g.Rules = editJSON(g.GetRules(), func(login map[string]json.RawMessage) { login["accessor"], _ = json.Marshal(own.Accessor) })
+	if own, joined := m.accessors[login.Accessor]; joined {
+		g.Rules = editJSON(g.GetRules(), func(login map[string]json.RawMessage) { login["accessor"], _ = json.Marshal(own) })
+	}
 }
 
 // vaultPath returns the path in the Vault API of a record that belongs to a mount or a login method, or "".
@@ -208,12 +221,18 @@ func (m *merging) nameOf(id ID) string {
 	return id.Name
 }
 
-func (m *merging) conflict(id ID) {
+func (m *merging) conflict(id ID) { m.Conflicts = append(m.Conflicts, m.show(id)) }
+
+// show names a record in a message.
+func (m *merging) show(id ID) string {
 	text := describe(id)
+	index, isConsul := strings.CutPrefix(id.Name, consulRealm)
 	if path := m.vaultPath(id); path != "" {
 		text = fmt.Sprintf("Vault path %q", path)
 	} else if id.Kind == record.KindSecretValue {
 		text = describe(secretOf(id.Name))
+	} else if sort, name, ok := strings.Cut(index, "-name/"); ok && isConsul && id.Kind == record.KindSetting {
+		text = fmt.Sprintf("Consul %s %q", sort, name)
 	}
-	m.Conflicts = append(m.Conflicts, rbac.RedactAll(text))
+	return rbac.RedactAll(text)
 }

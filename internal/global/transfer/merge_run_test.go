@@ -31,9 +31,12 @@ func (s *site) mergeInto(to *site, run uint64, write bool, before func(Merge)) (
 	})
 }
 
-func (s *site) withdraw(run uint64, from Sender) {
-	for more := true; more; {
-		answer, err := s.open().Withdraw(s.t.Context(), run, from)
+func (s *site) withdraw(source *site, run uint64, from Sender) {
+	for call, more := (Merge{}), true; more; {
+		call.Run = run
+		answer, err := s.open().Withdraw(s.t.Context(), call, from)
+		s.must(err)
+		call, err = source.open().Confirm(answer)
 		s.must(err)
 		more = answer.More
 	}
@@ -151,8 +154,6 @@ func TestWithdraw_DeletesOnlyTheCopiesOfItsRun(t *testing.T) {
 		from.put(key(fmt.Sprint(i)), "copy")
 	}
 	from.put(tableID, transitTable("a"))
-	from.put(ID{record.KindSecretValue, "/engine/a/k\x001"}, "material")
-	from.put(ID{record.KindVaultEngine, "mount/a/key/cards"}, `{"id":"k"}`)
 	to.put(key("0"), "copy")
 	_, err := from.mergeInto(to, 1, true, nil)
 	from.must(err)
@@ -160,12 +161,12 @@ func TestWithdraw_DeletesOnlyTheCopiesOfItsRun(t *testing.T) {
 	to.Delete(record.KindKV, "2")
 	to.put(key("2"), "created again")
 
-	to.withdraw(2, trusted())
-	to.withdraw(1, Sender{ID: [16]byte{2}})
+	to.withdraw(from, 2, trusted())
+	to.withdraw(from, 1, Sender{ID: [16]byte{2}})
 	if n := len(to.Records(record.KindKV)); n != 2*batchRecords {
 		t.Fatalf("another run or region has left %d keys", n)
 	}
-	to.withdraw(1, trusted())
+	to.withdraw(from, 1, trusted())
 	got, _ := to.contents()
 	if want := map[ID]string{key("0"): "copy", key("1"): "changed", key("2"): "created again"}; !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -187,10 +188,79 @@ func TestWithdraw_KeepsEtcdAuthenticationForTheKeysThatStay(t *testing.T) {
 		if written {
 			to.put(ID{record.KindKV, "k"}, "protected")
 		}
-		to.withdraw(1, trusted())
+		to.withdraw(from, 1, trusted())
 		o, err := to.open().outline(false)
 		if err != nil || (o.EtcdEnabledAt != 0) != written || (to.value(etcdRootUser) != "") != written || to.value(other) != "" {
 			t.Errorf("with a key that stays: %v; root is %q in %+v: %v", written, to.value(etcdRootUser), o, err)
 		}
+	}
+}
+
+func TestWithdraw_KeepsTransitKeysAndWhatTheSenderLacks(t *testing.T) {
+	from, to := newSite(t), newSite(t)
+	from.put(tableID, transitTable("a"))
+	to.put(tableID, transitTable("b"))
+	from.put(ID{record.KindSecretValue, "/engine/a/c\x001"}, "material")
+	from.put(ID{record.KindVaultEngine, "mount/a/key/cards"}, `{"id":"c"}`)
+	for _, name := range []string{"changed", "deleted", "replaced"} {
+		from.put(ID{record.KindKV, name}, "copy")
+	}
+	_, err := from.mergeInto(to, 1, true, nil)
+	from.must(err)
+	from.Delete(record.KindKV, "deleted")
+	from.Delete(record.KindKV, "replaced")
+	from.put(ID{record.KindKV, "replaced"}, "other")
+	from.put(ID{record.KindKV, "changed"}, "other")
+	to.withdraw(from, 1, trusted())
+	want := map[ID]string{
+		{record.KindKV, "deleted"}: "copy", {record.KindKV, "replaced"}: "copy", {record.KindSecretValue, "/engine/b/c\x001"}: "material",
+	}
+	if got, _ := to.contents(); !maps.Equal(got, want) || len(to.Records(record.KindVaultEngine)) != 2 {
+		t.Errorf("got %v and %v, want %v", got, to.Records(record.KindVaultEngine), want)
+	}
+}
+
+func TestWithdraw_KeepsTheSettingsThatOthersNeed(t *testing.T) {
+	from, to := newSite(t), newSite(t)
+	needed := map[string]string{
+		consulRealm + "auth-method/ci": `{}`, consulRealm + "role/r": `{"Policies":[{"ID":"p"}]}`, consulRealm + "role-name/app-web": `"r"`,
+		consulRealm + "policy/p": `{}`, consulRealm + "policy-name/web": `"p"`, consulSettingsID.Name: `{}`, etcdSettings + "role/read": `{}`,
+	}
+	others := map[string]string{
+		consulRealm + "policy/q": `{}`, consulRealm + "policy-name/db": `"q"`, etcdSettings + "role/write": `{}`,
+		etcdSettings + "user/app": `{"roles":["write"]}`,
+	}
+	maps.Copy(others, needed)
+	for name, value := range others {
+		from.set(name, value)
+	}
+	_, err := from.mergeInto(to, 1, true, nil)
+	from.must(err)
+	to.set(consulRealm+"binding-rule/b", `{"AuthMethod":"CI","BindType":"role","BindName":"app-${value.name}"}`)
+	to.set(etcdSettings+"user/own", `{"roles":["read"]}`)
+	to.withdraw(from, 1, trusted())
+	for name := range others {
+		if stays := to.value(ID{record.KindSetting, name}) != ""; stays != (needed[name] != "") {
+			t.Errorf("%s stays: %v", name, stays)
+		}
+	}
+}
+
+func TestWithdraw_KeepsTheConnectionOfARole(t *testing.T) {
+	from, to := newSite(t), newSite(t)
+	engine := func(name string) ID { return ID{record.KindVaultEngine, "mount/db/" + name} }
+	from.put(tableID, `[{"id":"db","path":"db/","type":"database","folder":"db/"},{"id":"secret","path":"secret/","type":"kv","version":2}]`)
+	to.put(tableID, strings.Replace(from.value(tableID), `"id":"db"`, `"id":"own"`, 1))
+	from.put(engine("connection/used"), `{}`)
+	from.put(engine("connection/unused"), `{}`)
+	from.put(engine("role/copy"), `{"connection":"unused"}`)
+	if result, err := from.mergeInto(to, 1, true, nil); err != nil || result.Conflicts() != "" {
+		t.Fatal(err, result.Conflicts())
+	}
+	engine = func(name string) ID { return ID{record.KindVaultEngine, "mount/own/" + name} }
+	to.put(engine("role/own"), `{"connection":"used"}`)
+	to.withdraw(from, 1, trusted())
+	if to.value(engine("connection/used")) == "" || to.value(engine("connection/unused")) != "" {
+		t.Errorf("left: %v", to.Records(record.KindVaultEngine))
 	}
 }

@@ -10,11 +10,15 @@ import (
 // maxConflicts limits the names in Result.Conflicts.
 const maxConflicts = 10
 
+// ConflictHint is the remedy for Result.Conflicts.
+const ConflictHint = "delete or rename them in one of the regions, or give mounts the same settings, and repeat the command; " +
+	"secrets, transit keys, AppRoles, Consul ACLs and etcd users conflict even if their contents are equal"
+
 // Result is the sum of the answers in one pass of a merge.
 type Result struct {
-	Obstacle string
-	Widens   bool
-	Room     Room
+	Obstacle          string
+	Widens, KeepsRoot bool
+	Room              Room
 
 	conflicts []string
 	more      int
@@ -30,6 +34,7 @@ func (r *Result) Conflicts() string {
 
 func (r *Result) add(answer Merged) {
 	r.Obstacle, r.Widens = answer.Obstacle, r.Widens || answer.Widens
+	r.KeepsRoot = r.KeepsRoot || answer.KeepsRoot
 	r.Room.Used, r.Room.Limit = answer.Room.Used, answer.Room.Limit
 	for l, adds := range answer.Room.Adds {
 		r.Room.Adds[l] += adds

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"supercluster/internal/base/fault"
@@ -21,8 +22,9 @@ import (
 // ArrivalsPrefix starts the names of those settings. The ID of the sender follows in hex, and then a slash.
 const ArrivalsPrefix = "retirement-received/"
 
-// maxRank exceeds every result of rankOf.
-const maxRank = 99
+// RunsPrefix starts the names of the settings in which the sender stores its runs. The IDs of the receiver, the tenant and the namespace
+// follow in hex, each with a slash.
+const RunsPrefix = "retirement-sent/"
 
 var errDamagedList = fault.New(fault.Corrupt, "the list of the records that have arrived is damaged")
 
@@ -31,31 +33,32 @@ var (
 	etcdRootRole = ID{record.KindSetting, etcdSettings + "role/root"}
 )
 
-// arrival names a record that a merge has added. For the table, it has the IDs of the mounts instead of a lineage.
+// arrival names a record that a merge has added. For the table, it has the mounts instead of a lineage.
 type arrival struct {
-	Kind    record.Kind    `json:"kind"`
-	Name    []byte         `json:"name"`
-	Lineage record.Lineage `json:"lineage,omitzero"`
-	Mounts  []string       `json:"mounts,omitempty"`
+	Kind record.Kind `json:"kind"`
+	Name []byte      `json:"name"`
+	// Original is the name in the sender, if that differs.
+	Original []byte               `json:"original,omitempty"`
+	Lineage  record.Lineage       `json:"lineage,omitzero"`
+	Mounts   []vaultengines.Mount `json:"mounts,omitempty"`
+	// EtcdEnabledAt is that of the sender. It is only set for the user root.
+	EtcdEnabledAt uint64 `json:"etcd_enabled_at,omitempty"`
 }
+
+func (a arrival) id() ID { return ID{a.Kind, string(a.Name)} }
 
 func (m *merging) arrivalsKey(rest string) record.Key {
 	name := fmt.Sprintf("%s%x/%08x/%08x/%x/%s", ArrivalsPrefix, m.sender.ID, m.tenant, m.namespace, m.Run, rest)
 	return record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: name}
 }
 
-// listKey returns the key of a list of records like one. The lists sort in the reverse order of their ranks, but the table comes
-// last, when it is known which mounts are empty.
-func (m *merging) listKey(like ID, name string) record.Key {
-	position := maxRank - 1 - rankOf(like)
-	if like == tableID {
-		position = maxRank
-	}
-	return m.arrivalsKey(fmt.Sprintf("%02d/%s", position, name))
-}
+// markPrefix sorts after the stages of the lists.
+const markPrefix = "last/"
 
 // markKey is that of a list with the last token or setting of a rank that the run has stored.
-func (m *merging) markKey(like ID) record.Key { return m.listKey(like, "last-"+m.Merged.Joins) }
+func (m *merging) markKey(like ID) record.Key {
+	return m.arrivalsKey(fmt.Sprintf("%s%d-%s", markPrefix, rankOf(like), m.Merged.Joins))
+}
 
 // hasArrived reports whether the run has stored a token or a setting before. If that is missing now, it has been revoked here, and a
 // repeated pass must not bring it back.
@@ -74,51 +77,105 @@ func (m *merging) hasArrived(x *Item) (bool, error) {
 	return cmp.Or(cmp.Compare(x.CreateRevision, last[0].Lineage.CreateRevision), cmp.Compare(x.Name, string(last[0].Name))) <= 0, nil
 }
 
-// noteArrivals lists the planned changes.
+// noteArrivals lists the planned changes. The lists sort by their stages.
 func (m *merging) noteArrivals(ctx context.Context) error {
-	all := make([]arrival, len(m.changes))
-	for i, c := range m.changes {
-		all[i] = arrival{Kind: c.Kind, Name: []byte(c.Name), Lineage: c.Lineage}
+	var stages [lastStage + 1][]arrival
+	var a arrival
+	for _, c := range m.changes {
+		a = arrival{Kind: c.Kind, Name: []byte(c.Name), Lineage: c.Lineage}
+		if c.Name != string(c.original) {
+			a.Original = c.original
+		}
+		if c.ID == etcdRootUser {
+			a.EtcdEnabledAt = m.From.EtcdEnabledAt
+		}
 		for k := 0; c.ID == tableID && k < len(m.after.Mounts); k++ {
-			if id := m.after.Mounts[k].ID; !slices.ContainsFunc(m.before.Mounts, func(old *vaultengines.Mount) bool { return old.ID == id }) {
-				all[i].Mounts = append(all[i].Mounts, id)
+			if mount := m.after.Mounts[k]; !slices.ContainsFunc(m.before.Mounts, func(old *vaultengines.Mount) bool { return old.ID == mount.ID }) {
+				a.Mounts = append(a.Mounts, *mount)
 			}
 		}
+		stage := m.stageOf(c.ID)
+		stages[stage] = append(stages[stage], a)
 	}
-	first := m.changes[0].ID
-	if m.keyOf(first).Shard == record.ShardSystem {
-		last, _ := json.Marshal(all[len(all)-1:]) // only strings, numbers and bytes
-		m.mark = &record.TxnOp{Type: record.TxnPut, Key: m.markKey(first), Value: last}
+	if m.keyOf(a.id()).Shard == record.ShardSystem {
+		last, _ := json.Marshal([]arrival{a}) // only strings, numbers and bytes
+		m.mark = &record.TxnOp{Type: record.TxnPut, Key: m.markKey(a.id()), Value: last}
 	}
-	value, _ := json.Marshal(all)
-	key := m.listKey(first, fmt.Sprintf("%x", sha256.Sum256(value)))
-	return m.changeArrivals(ctx, record.TxnOp{Type: record.TxnPut, Key: key, Value: value})
+	var lists []record.TxnOp
+	for stage, all := range stages {
+		if len(all) > 0 {
+			value, _ := json.Marshal(all)
+			key := m.arrivalsKey(fmt.Sprintf("%d/%x", stage, sha256.Sum256(value)))
+			lists = append(lists, record.TxnOp{Type: record.TxnPut, Key: key, Value: value})
+		}
+	}
+	return m.changeArrivals(ctx, lists...)
 }
 
-func (m *merging) changeArrivals(ctx context.Context, op record.TxnOp) error {
+func (m *merging) changeArrivals(ctx context.Context, ops ...record.TxnOp) error {
 	w := record.Writer{Time: time.Now().UnixNano(), Actor: m.sender.Actor, Message: "the data of a region that retires"}
-	_, err := m.Region.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: op.Key.Shard, Writer: w, Then: []record.TxnOp{op}}})
+	_, err := m.Region.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardSystem, Writer: w, Then: ops}})
 	return err
 }
 
-// Withdraw deletes some of what a run has added. It must be repeated while the answer has More. The view must be current.
-//
-// Keys, secrets and transit keys that have been written here since stay, and so does what they and this region's leases depend on.
-// Tokens, leases and the settings of logins are deleted in any case.
-func (s *Space) Withdraw(ctx context.Context, run uint64, from Sender) (_ Merged, err error) {
-	m := &merging{Space: s, Merge: Merge{Run: run}, sender: from}
-	list, prefix := record.Key{}, m.arrivalsKey("").Name
-	lists := record.Range{Kind: record.KindSetting, Scope: record.ScopeRegion, From: prefix, To: record.PrefixEnd(prefix)}
+func settingsUnder(prefix string) record.Range {
+	return record.Range{Kind: record.KindSetting, Scope: record.ScopeRegion, From: prefix, To: record.PrefixEnd(prefix)}
+}
+
+// CheckRuns fails while another region has copies of the namespace that this one may still withdraw.
+func (s *Space) CheckRuns() error {
+	own := fmt.Sprintf("%08x/%08x/", s.tenant, s.namespace)
+	return state.EachHead(s.rows, settingsUnder(RunsPrefix), func(rec *record.Record) error {
+		if _, rest, _ := strings.Cut(rec.Key.Name[len(RunsPrefix):], "/"); !strings.HasPrefix(rest, own) {
+			return nil
+		}
+		return fault.New(fault.Conflict, "an unfinished `region retire --move-data` has copied data of the namespace to another region; "+
+			"finish it, or wait a minute until the copies are withdrawn")
+	})
+}
+
+// Confirm returns the call of a withdrawal that follows an answer. The space is the current state of the sender.
+func (s *Space) Confirm(asked Merged) (Merge, error) {
+	call := Merge{Withdraw: true, List: asked.List}
+	for _, p := range asked.Copies {
+		if rankOf(p.id()) < 0 {
+			return call, errUnmergeable
+		}
+		rec, err := s.get(p.id())
+		if err != nil {
+			return call, err
+		}
+		call.Has = append(call.Has, rec != nil && s.owns(rec) && rec.CreateRevision == p.Lineage.CreateRevision)
+	}
+	return call, nil
+}
+
+// Withdraw takes a step in deleting what a run has added. While the answer has More, it must be repeated with the result of Confirm.
+// The view must be current. See keeps for the copies that stay.
+func (s *Space) Withdraw(ctx context.Context, call Merge, from Sender) (_ Merged, err error) {
+	m := &merging{Space: s, Merge: call, sender: from}
+	list, prefix := "", m.arrivalsKey("").Name
 	var all []arrival
 	var damaged error
-	if err := state.EachRecord(s.rows, lists, 0, func(rec *record.Record) bool {
-		list, m.More, damaged = m.arrivalsKey(rec.Key.Name[len(prefix):]), true, json.Unmarshal(rec.Value, &all)
+	if err := state.EachRecord(s.rows, settingsUnder(prefix), 0, func(rec *record.Record) bool {
+		if list, m.More = strings.Clone(rec.Key.Name[len(prefix):]), true; !strings.HasPrefix(list, markPrefix) {
+			damaged = json.Unmarshal(rec.Value, &all)
+		}
 		return false
 	}); err != nil || !m.More {
 		return m.Merged, err
 	}
 	if damaged != nil {
 		return m.Merged, errDamagedList
+	}
+	if len(all) > 0 && (call.List != list || len(call.Has) != len(all)) {
+		for _, a := range all {
+			if a.Original == nil {
+				a.Original = a.Name
+			}
+			m.Merged.List, m.Copies = list, append(m.Copies, Parcel{Kind: a.Kind, Name: a.Original, Lineage: a.Lineage})
+		}
+		return m.Merged, nil
 	}
 	if m.own, err = s.outline(false); err == nil {
 		m.before, err = vaultengines.ParseTable(m.own.Mounts)
@@ -134,61 +191,42 @@ func (s *Space) Withdraw(ctx context.Context, run uint64, from Sender) (_ Merged
 		err = m.write(ctx, m.own.EtcdEnabledAt)
 	}
 	if err == nil {
-		err = m.changeArrivals(ctx, record.TxnOp{Type: record.TxnDelete, Key: list})
+		err = m.changeArrivals(ctx, record.TxnOp{Type: record.TxnDelete, Key: m.arrivalsKey(list)})
 	}
 	return m.Merged, err
 }
 
 func (m *merging) planWithdrawal(all []arrival) error {
-	needs := vaultengines.Needs{Mounts: map[string]bool{}, Records: map[string]bool{}, Secrets: map[string]bool{}}
-	needed := slices.ContainsFunc(all, func(a arrival) bool {
-		return a.Kind == record.KindVaultEngine || a.Kind == record.KindSecret || a.Kind == record.KindSecretValue
-	})
-	for rec, err := range m.records(func(kind record.Kind) bool { return needed && kind == record.KindVaultEngine }) {
-		if err != nil {
-			return err
-		}
-		m.before.AddNeeds(needs, rec.Key.Name, rec.Value)
+	needs, err := m.needs(all)
+	if err != nil {
+		return err
 	}
-	for _, a := range all {
-		id := ID{a.Kind, string(a.Name)}
-		old, err := m.get(id)
+	for i, a := range all {
+		old, err := m.get(a.id())
 		switch {
 		case err != nil:
 			return err
 		case old == nil:
-		case id == tableID:
-			m.withdrawMounts(old, a.Mounts, needs)
-		case old.CreateRevision == a.Lineage.CreateRevision && m.owns(old) && !m.keeps(id, old, a.Lineage, needs):
-			m.changes = append(m.changes, edited{&Item{ID: id}, old.ModifyRevision, true})
+		case a.id() == tableID:
+			m.withdrawMounts(old, a.Mounts, needs.Needs)
+		case old.CreateRevision != a.Lineage.CreateRevision || !m.owns(old):
+		case !m.keeps(a, old, m.Has[i], needs):
+			m.changes = append(m.changes, edited{Item: &Item{ID: a.id()}, revision: old.ModifyRevision, deletes: true})
+		case m.stageOf(a.id()) != stageParts:
+			m.Stay = append(m.Stay, m.show(a.id()))
 		}
 	}
 	return nil
 }
 
-// keeps reports whether a copy has become data of this region.
-func (m *merging) keeps(id ID, rec *record.Record, arrived record.Lineage, needs vaultengines.Needs) bool {
-	switch {
-	case id == etcdRootUser, id == etcdRootRole: // the keys that stay must neither lose their protection nor their administrator
-		return m.own.Keys && m.own.EtcdEnabledAt != 0
-	case id.Kind == record.KindToken, id.Kind == record.KindSetting, vaultengines.IsLease(rec.Key):
-		return false
-	case id.Kind == record.KindSecretValue:
-		_, exists := m.view.Secret(m.in, secretOf(id.Name).Name)
-		return exists || needs.Secrets[secretOf(id.Name).Name]
-	}
-	return rec.Version != arrived.Version ||
-		id.Kind == record.KindSecret && needs.Secrets[id.Name] || id.Kind == record.KindVaultEngine && needs.Records[id.Name]
-}
-
-// withdrawMounts removes those of some mounts that are empty.
-func (m *merging) withdrawMounts(table *record.Record, ids []string, needs vaultengines.Needs) {
+// withdrawMounts removes those of some mounts that are empty and unchanged.
+func (m *merging) withdrawMounts(table *record.Record, arrived []vaultengines.Mount, needs vaultengines.Needs) {
 	serving := map[string]bool{}
 	for secret := range m.view.SecretsUnder(m.in, "") {
 		serving[m.before.PathOf(secret.Message)] = true
 	}
 	m.after.Mounts = slices.DeleteFunc(slices.Clone(m.before.Mounts), func(mount *vaultengines.Mount) bool {
-		return slices.Contains(ids, mount.ID) && !needs.Mounts[mount.ID] && !serving[mount.Path]
+		return slices.Contains(arrived, *mount) && !needs.Mounts[mount.ID] && !serving[mount.Path]
 	})
 	m.planTable(table)
 }

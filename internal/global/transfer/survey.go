@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/rbac"
@@ -25,6 +26,14 @@ type Count struct {
 	Count uint64 `json:"count"`
 }
 
+// Dependent is a token or a database lease that ends with a token of a region.
+type Dependent struct {
+	// What names it, Region is the ID of that region, and Parent the accessor of its token.
+	What, Region, Parent string
+	// Shared is set if a shared token gives the parent its roles.
+	Shared *pb.SharedToken
+}
+
 // Survey describes the data of a namespace.
 type Survey struct {
 	// Counts omits the copies that their homes can send again.
@@ -32,9 +41,10 @@ type Survey struct {
 	// Encrypted is set if moving it requires keys.
 	Encrypted bool `json:"encrypted,omitempty"`
 	// SentTo has the IDs of the regions that get copies, each with one such record.
-	SentTo map[string]string `json:"sent_to,omitempty"`
-	// DependsOn has the IDs of the regions whose tokens are parents or hold database leases, each with one such dependent.
-	DependsOn map[string]string `json:"-"`
+	SentTo     map[string]string `json:"sent_to,omitempty"`
+	Dependents []Dependent       `json:"-"`
+	// EtcdRoot is set if etcd has the user root.
+	EtcdRoot bool `json:"etcd_root,omitempty"`
 	// LocalTokens is set if some of Consul's tokens must be valid in this region only.
 	LocalTokens bool `json:"local_tokens,omitempty"`
 }
@@ -48,16 +58,9 @@ func (s Survey) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// noteOrigin notes that a record depends on a result of Store.Origin, unless that is empty.
-func (s Survey) noteOrigin(origin string, id ID) {
-	if region, _, found := strings.Cut(origin, "/"); found {
-		s.DependsOn[region] = describe(id)
-	}
-}
-
 // Survey reads the namespace. It needs no keys.
 func (s *Space) Survey() (Survey, error) {
-	out := Survey{SentTo: map[string]string{}, DependsOn: map[string]string{}}
+	out := Survey{SentTo: map[string]string{}}
 	err := state.EachRouted(s.rows, s.tenant, s.namespace, func(rec *record.Record) bool {
 		what := state.RoutedName(rec)
 		s.inspect(&out, rec)
@@ -113,13 +116,17 @@ func (s *Space) inspect(out *Survey, rec *record.Record) {
 		m := &pb.StoredToken{}
 		_ = proto.Unmarshal(rec.Value, m)
 		out.Encrypted = out.Encrypted || m.GetGrant().GetSealed() != nil
-		out.noteOrigin(m.GetGrant().GetParentRegion(), id)
+		if a := rbac.AncestryOf(m.GetGrant().GetParentRegion()); a.Origin != "" {
+			out.Dependents = append(out.Dependents, Dependent{describe(id), a.Region(), m.GetGrant().GetParent(), a.SharedRoot()})
+		}
 	case id.Kind == record.KindVaultEngine && strings.HasPrefix(id.Name, "lease/"):
-		var lease struct{ Holder struct{ Region string } }
+		var lease vaultengines.Lease
 		_ = json.Unmarshal(rec.Value, &lease)
-		out.noteOrigin(lease.Holder.Region, id)
+		if h := lease.Holder; h.Region != "" {
+			out.Dependents = append(out.Dependents, Dependent{describe(id), rbac.AncestryOf(h.Region).Region(), h.Accessor, h.Shared()})
+		}
 	case id.Kind == record.KindSecretValue || isSealedSetting(id) || isUser(id):
-		out.Encrypted = true
+		out.Encrypted, out.EtcdRoot = true, out.EtcdRoot || id == etcdRootUser
 	case id == ID{record.KindSetting, loginSettings + "consul/settings"}:
 		var settings struct{ EnforceLocalTokens bool }
 		out.LocalTokens = json.Unmarshal(rec.Value, &settings) != nil || settings.EnforceLocalTokens

@@ -133,6 +133,7 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 		}
 		if ok {
 			answer.Data, answer.Mirrored, err = h.survey(in)
+			err = cmp.Or(h.checkRuns(in), err)
 		}
 	}
 	if f, ok := fault.As(err); ok && f.Kind == fault.Conflict {

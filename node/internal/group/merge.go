@@ -46,7 +46,7 @@ func (j job) mergeAll(ctx context.Context) error {
 			WithHint("change that in one of the regions, and repeat the command")
 	case err == nil && result.Conflicts() != "":
 		return fault.New(fault.Conflict, "names are also in use in another region: %s", result.Conflicts()).
-			WithHint("delete or rename them in one of the regions, or give mounts the same settings, and repeat the command")
+			WithHint("%s", transfer.ConflictHint)
 	}
 	return err
 }

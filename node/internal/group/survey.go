@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -50,6 +52,16 @@ func surveyOf(store transfer.Store, in registry.NamespaceKey) (transfer.Survey, 
 	return space.Survey()
 }
 
+// checkRuns fails while a retirement of this region may withdraw copies, which a group would take for data of their region.
+func (h *Host) checkRuns(in registry.NamespaceKey) error {
+	space, err := h.cfg.Data.Open(in)
+	if err != nil {
+		return err
+	}
+	defer space.Close()
+	return space.CheckRuns()
+}
+
 // holdData holds a namespace for a group, unless that would make data of this region unreachable.
 func (h *Host) holdData(ctx context.Context, group [16]byte, in registry.NamespaceKey, q question) error {
 	hold, inGroup := h.holdIn(in, q.Epoch)
@@ -67,7 +79,7 @@ func (h *Host) holdData(ctx context.Context, group [16]byte, in registry.Namespa
 			return fault.New(fault.Conflict, "the namespace has data of its own: %s; %s", data, remedy)
 		}
 		if err == nil && !q.Stored {
-			err = checkMovable(data, h.groupDocument(group).GetGroup(), h.name)
+			err = cmp.Or(h.checkRuns(in), checkMovable(data, h.groupDocument(group).GetGroup(), h.name))
 		}
 		return err
 	}
@@ -141,6 +153,10 @@ func (c *command) chooseSource(answers map[string]report, group *pb.Group) error
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the data of %s is merged, so the policies and tokens of each will apply to all of it; "+
 			"the change compares the names first, and stops if they conflict", c.names(having)))
 	}
+	lacksRoot := func(id string) bool { return !answers[id].Data.EtcdRoot }
+	if withRoot := slices.DeleteFunc(slices.Clone(having), lacksRoot); len(withRoot) > 1 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("only the etcd user root of region %s is kept, with its password", c.name(withRoot[0])))
+	}
 	if answers[c.source].Mirrored && c.groupDocument(c.home.Region) != nil {
 		p.Warnings = append(p.Warnings, "the group was restored from a backup that lacks this namespace, "+
 			"so its keys, secrets and logins are lost; only a later backup has them")
@@ -183,14 +199,54 @@ func (r *replica) checkReturn(in registry.NamespaceKey, home string) (transfer.S
 		err = fault.New(fault.Conflict, "the namespace has %s, which can return only to one of the regions that store them", data).
 			WithHint("choose another --home, or delete that data")
 	}
-	for region, what := range data.DependsOn {
-		if err == nil && region != home {
-			err = fault.New(fault.Conflict, "%s depends on a token of region %s, and would no longer end with that token",
-				what, r.host.name(region)).
-				WithHint("choose that region as --home, or revoke what its API tokens have created")
-		}
+	if err == nil {
+		err = r.checkDependents(in, data.Dependents, home)
 	}
 	return data, err
+}
+
+// checkDependents fails if tokens or database leases would no longer end with their parents in a home.
+func (r *replica) checkDependents(in registry.NamespaceKey, all []transfer.Dependent, home string) error {
+	counts, example := map[string]int{}, ""
+	for _, d := range all {
+		if region := r.regionOfParent(in, d, home); region != "" {
+			counts[r.host.name(region)]++
+			example = cmp.Or(example, d.What)
+		}
+	}
+	var parts []string
+	for _, region := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%d on tokens of region %s", counts[region], region))
+	}
+	if len(parts) == 0 {
+		return nil
+	}
+	return fault.New(fault.Conflict, "Vault tokens or database leases depend on API tokens of other regions, and would no longer end with "+
+		"them: %s, such as %s", strings.Join(parts, ", "), example).
+		WithHint("choose that region as --home, or revoke what its API tokens have created")
+}
+
+// regionOfParent returns the region that can end the parent of a dependent, or "" if that is the home, or if none can any more.
+func (r *replica) regionOfParent(in registry.NamespaceKey, d transfer.Dependent, home string) string {
+	v := r.host.cfg.Views.View()
+	removed := func(region string) bool {
+		_, known := r.views.View().RegionNamed(region)
+		_, peer := v.RegionNamed(region)
+		return !known && !peer && region != r.host.self
+	}
+	tenant, _ := v.Policy().TenantID(in.Tenant)
+	adopter := v.Policy().AdopterOf(tenant, d.Shared)
+	switch {
+	case d.Region == home:
+		return ""
+	case adopter == home && (d.Shared.GetAccessor() == d.Parent || removed(d.Region)):
+		return ""
+	case adopter != "" && adopter != home:
+		return adopter
+	case d.Shared == nil && removed(d.Region):
+		return ""
+	}
+	return d.Region // the group soon ends the dependents of a shared token that has ended with its region
 }
 
 func (r *replica) checkLeases(in registry.NamespaceKey) error {

@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strings"
 
 	"supercluster/api/keyaudit"
 	"supercluster/audit"
@@ -13,6 +15,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/transfer"
 	"supercluster/region/record"
+	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
@@ -38,6 +41,8 @@ func (m *Mover) Answer(ctx context.Context, c adoption.DataCall) ([]byte, error)
 	if err := m.checkLevel(); err != nil {
 		return nil, err
 	}
+	m.receiving.Lock()
+	defer m.receiving.Unlock()
 	answer, err := m.accept(ctx, c, call)
 	for attempts := 1; fault.Is(err, fault.Conflict) && (call.Write || call.Withdraw) && attempts < maxAttempts; attempts++ {
 		answer, err = m.accept(ctx, c, call)
@@ -74,9 +79,16 @@ func (m *Mover) accept(ctx context.Context, c adoption.DataCall, call transfer.M
 	ceiling := v.Policy().Ceiling(c.Tenant, hex.EncodeToString(c.From[:]))
 	sender := transfer.Sender{ID: c.From, Actor: c.Principal + "@" + from, Ceiling: ceiling}
 	if call.Withdraw {
-		answer, err = space.Withdraw(ctx, call.Run, sender)
+		answer, err = space.Withdraw(ctx, call, sender)
 	} else {
 		answer, err = space.Accept(ctx, call, sender)
+	}
+	if err == nil && call.Write && len(call.Items) > 0 {
+		own := fmt.Sprintf("%08x/%08x/", c.Tenant, id)
+		// The sender skips what is here already, so it may rely on the copies of others. They have not objected to its retirement.
+		_, err = m.keepArrivals(ctx, func(_ state.Reader, from [16]byte, rest string) (bool, error) {
+			return from != c.From && strings.HasPrefix(rest, own), nil
+		})
 	}
 	m.record(ctx, c, call, answer.Changed, err)
 	if f, ok := fault.As(err); ok && f.Kind == fault.Denied {

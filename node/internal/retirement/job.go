@@ -167,7 +167,7 @@ func (j *job) merge(ctx context.Context, n namespace, write bool) error {
 		return nil // the new home only learns the revision, if it takes part
 	}
 	if err == nil && !write {
-		j.describe(n, offer, result.Widens)
+		j.describe(n, offer, &result)
 		err = j.checkRoom(n, result.Room)
 	}
 	return j.explain(n, &result, err)
@@ -204,12 +204,12 @@ func (j *job) explain(n namespace, result *transfer.Result, err error) error {
 		return fault.Wrap(f.Kind, err, "the data of %s cannot move to region %s: %s", n, target, f.Message).WithHint("%s", f.Hint)
 	case result.Conflicts() != "":
 		return fault.New(fault.Conflict, "names of %s are in use in region %s: %s", n, target, result.Conflicts()).
-			WithHint("delete or rename them in one of the regions, or give mounts the same settings, and repeat the command")
+			WithHint("%s", transfer.ConflictHint)
 	}
 	return err
 }
 
-func (j *job) describe(n namespace, offer *transfer.Offer, widens bool) {
+func (j *job) describe(n namespace, offer *transfer.Offer, result *transfer.Result) {
 	p := j.result
 	for _, c := range offer.Counts {
 		p.Data = append(p.Data, &pb.RecordCount{Tenant: n.Tenant, Namespace: n.Namespace, Kind: c.What, Count: c.Count})
@@ -220,7 +220,11 @@ func (j *job) describe(n namespace, offer *transfer.Offer, widens bool) {
 			Names: offer.Rotating[:min(count, maxNames)],
 		})
 	}
-	if widens {
+	if result.KeepsRoot {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("in %s, region %s keeps its own etcd user root, so the password that root has here ends",
+			n, j.cfg.Federation.Homes().Name(j.Region)))
+	}
+	if result.Widens {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("in %s, the policies and tokens of each region will apply to the data of both", n))
 	}
 	if count := len(offer.Orphans); count > 0 {
@@ -230,7 +234,7 @@ func (j *job) describe(n namespace, offer *transfer.Offer, widens bool) {
 
 // ask makes one call of a run in the new home.
 func (m *Mover) ask(ctx context.Context, r run, call transfer.Merge) (answer transfer.Merged, _ error) {
-	call.Run = r.ID
+	call.Run = r.number()
 	payload, _ := json.Marshal(call) // only strings, numbers and bytes
 	order := adoption.RegionOrder{Region: r.Region, Principal: r.Principal}
 	payload, err := m.cfg.Federation.Adopter().AskAboutData(ctx, order, r.Space, payload)

@@ -50,7 +50,9 @@ type Mover struct {
 	cfg Config
 	// freezing is held by the job that writes, and while a freeze ends.
 	freezing sync.Mutex
-	running  sync.WaitGroup
+	// receiving is held in the new home while it answers a call, or makes copies its own.
+	receiving sync.Mutex
+	running   sync.WaitGroup
 	// interrupted is the last time at which a call that writes may have been left without an answer.
 	interrupted atomic.Pointer[time.Time]
 
@@ -206,6 +208,9 @@ func (m *Mover) frozen() (all []record.Hold, _ error) {
 func (m *Mover) checkMoved() error {
 	held, err := m.frozen()
 	if err != nil || len(held) > 0 {
+		return err
+	}
+	if all, err := m.namespaces(); err != nil || len(all) == 0 { // all of them survive their region
 		return err
 	}
 	return fault.New(fault.Conflict, "this region has begun to leave without its data, which can no longer move").

@@ -3,6 +3,8 @@ package retirement
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -17,24 +19,33 @@ import (
 	"supercluster/internal/global/transfer"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry/rbac"
 )
-
-// runPrefix starts the names of the settings that store runs.
-const runPrefix = "retirement-sent/"
 
 // warnEvery is the time between warnings about copies that cannot be withdrawn.
 const warnEvery = time.Minute
+
+// maxLogged limits the names in a warning.
+const maxLogged = 10
 
 // run is the sending of one namespace during one freeze.
 type run struct {
 	Region    [16]byte       `json:"region"`
 	Principal string         `json:"principal"`
 	Space     adoption.Space `json:"space"`
-	// ID is the revision of the freeze.
-	ID uint64 `json:"id"`
+	// ID is the revision of the freeze in History.
+	ID      uint64 `json:"id"`
+	History string `json:"history"`
 
-	// abandoned is set if that freeze has ended, and parted if the new home is no longer a peer.
-	abandoned, parted bool
+	// abandoned is set if that freeze has ended. final is set if the copies must stay: the new home is no longer a peer, or this region
+	// has been restored, or no longer stores the namespace.
+	abandoned, final bool
+}
+
+// number identifies a run in the new home. A restored region uses revisions again.
+func (r run) number() uint64 {
+	sum := sha256.Sum256([]byte(r.History))
+	return r.ID ^ binary.BigEndian.Uint64(sum[:])
 }
 
 func settingKey(name string) record.Key {
@@ -46,7 +57,7 @@ func settingsUnder(prefix string) record.Range {
 }
 
 func (r run) key() record.Key {
-	return settingKey(fmt.Sprintf("%s%x/%08x/%08x/%x", runPrefix, r.Region, r.Space.Tenant, r.Space.Namespace, r.ID))
+	return settingKey(fmt.Sprintf("%s%x/%08x/%08x/%x", transfer.RunsPrefix, r.Region, r.Space.Tenant, r.Space.Namespace, r.ID))
 }
 
 func (m *Mover) read(fn func(state.Reader) error) error {
@@ -64,13 +75,18 @@ func (m *Mover) change(ctx context.Context, actor string, ops ...record.TxnOp) e
 	return err
 }
 
-// freezeOf returns the revision of the hold of a namespace, or 0.
-func freezeOf(rows state.Reader, in adoption.Space) (uint64, error) {
+var (
+	errThawed      = fault.New(fault.Busy, "the freeze of a namespace has ended")
+	errNoOriginals = fault.New(fault.Busy, "this region no longer stores a namespace whose copies it was withdrawing")
+)
+
+// holdOf describes the hold of a namespace. Both numbers are 0 if there is none.
+func holdOf(rows state.Reader, in adoption.Space) (revision, epoch uint64, _ error) {
 	hold, found, err := state.Get(rows, record.HoldKey(in.Tenant, in.Namespace), 0)
 	if !found {
-		return 0, err
+		return 0, 0, err
 	}
-	return hold.ModifyRevision, err
+	return hold.ModifyRevision, hold.Attributes.Flags, err
 }
 
 func isPeer(rows state.Reader, id [16]byte) (bool, error) {
@@ -80,19 +96,29 @@ func isPeer(rows state.Reader, id [16]byte) (bool, error) {
 
 // beginRun gives a run its ID, and stores it.
 func (m *Mover) beginRun(ctx context.Context, r run) (run, error) {
-	if err := m.read(func(rows state.Reader) (err error) {
-		r.ID, err = freezeOf(rows, r.Space)
+	if err := m.read(func(rows state.Reader) error {
+		revision, epoch, err := holdOf(rows, r.Space)
+		if r.ID, r.History = revision, m.cfg.Region.HistoryID(); err == nil && (epoch != adoption.RetirementHold || r.History == "") {
+			return errThawed
+		}
 		return err
 	}); err != nil {
 		return r, err
 	}
 	value, _ := json.Marshal(r) // only strings and numbers
-	return r, m.change(ctx, r.Principal, record.TxnOp{Type: record.TxnPut, Key: r.key(), Value: value})
+	txn := &record.Txn{Shard: record.ShardSystem, Writer: writer(r.Principal)}
+	txn.Then = []record.TxnOp{{Type: record.TxnPut, Key: r.key(), Value: value}}
+	rbac.Require(txn, record.HoldKey(r.Space.Tenant, r.Space.Namespace), r.ID) // a group that takes the hold looks for runs afterwards
+	result, err := m.cfg.Region.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn})
+	if err == nil && (result.Txn == nil || !result.Txn.Succeeded) {
+		err = errThawed
+	}
+	return r, err
 }
 
 func (m *Mover) runs() (all []run, _ error) {
 	err := m.read(func(rows state.Reader) (failed error) {
-		err := state.EachRecord(rows, settingsUnder(runPrefix), 0, func(rec *record.Record) bool {
+		err := state.EachRecord(rows, settingsUnder(transfer.RunsPrefix), 0, func(rec *record.Record) bool {
 			var r run
 			if all = append(all, r); json.Unmarshal(rec.Value, &all[len(all)-1]) != nil {
 				failed = fault.New(fault.Corrupt, "the record of an earlier attempt to move the data is damaged")
@@ -100,9 +126,14 @@ func (m *Mover) runs() (all []run, _ error) {
 			return failed == nil
 		})
 		for i := 0; err == nil && i < len(all); i++ {
-			freeze, unread := freezeOf(rows, all[i].Space)
-			peer, unknown := isPeer(rows, all[i].Region)
-			all[i].abandoned, all[i].parted, err = freeze != all[i].ID, !peer, cmp.Or(unread, unknown)
+			r, history := &all[i], m.cfg.Region.HistoryID()
+			freeze, epoch, unread := holdOf(rows, r.Space)
+			peer, unknown := isPeer(rows, r.Region)
+			r.abandoned, r.final = freeze != r.ID, !peer || epoch > adoption.RetirementHold || history != r.History
+			err = cmp.Or(unread, unknown)
+			if history == "" {
+				err = fault.New(fault.Busy, "this server is starting")
+			}
 		}
 		return cmp.Or(failed, err)
 	})
@@ -124,11 +155,14 @@ func (m *Mover) withdraw(ctx context.Context) (settled bool, _ error) {
 	settled = true
 	for _, r := range all {
 		var failed error
-		if r.abandoned && !r.parted {
+		if r.final && !leaving {
+			m.cfg.Log.Warn("the data that a retirement has copied can no longer be withdrawn, so it stays; revoke its tokens there too",
+				"region", m.cfg.Federation.Homes().Name(r.Region))
+		} else if r.abandoned && !leaving {
 			failed = m.withdrawRun(ctx, r)
 		}
 		// The copies of a region that has left must stay, also if it joins again.
-		if failed == nil && (r.parted || r.abandoned && quiet || !r.abandoned && leaving) {
+		if failed == nil && (r.final || leaving || r.abandoned && quiet) {
 			if failed = m.change(ctx, "federation", record.TxnOp{Type: record.TxnDelete, Key: r.key()}); fault.Is(failed, fault.NotFound) {
 				failed = nil
 			}
@@ -141,18 +175,57 @@ func (m *Mover) withdraw(ctx context.Context) (settled bool, _ error) {
 }
 
 func (m *Mover) withdrawRun(ctx context.Context, r run) error {
-	for {
-		answer, err := m.ask(ctx, r, transfer.Merge{Withdraw: true})
+	for call := (transfer.Merge{Withdraw: true}); ; {
+		answer, err := m.ask(ctx, r, call)
 		if f, ok := fault.As(err); ok && f.Kind != fault.NotFound {
 			return fault.Wrap(f.Kind, err, "cannot withdraw the data that an abandoned retirement has copied to region %s: %s",
 				m.cfg.Federation.Homes().Name(r.Region), f.Message).WithHint("%s", f.Hint)
 		} else if ok { // the namespace is gone
 			return nil
 		}
+		if len(answer.Stay) > 0 {
+			m.cfg.Log.Warn("copies of an abandoned retirement stay, because they may be in use there or were deleted here",
+				"region", m.cfg.Federation.Homes().Name(r.Region), "count", len(answer.Stay),
+				"first", strings.Join(answer.Stay[:min(len(answer.Stay), maxLogged)], ", "))
+		}
 		if err != nil || !answer.More {
 			return err
 		}
+		if call, err = m.confirm(ctx, r, answer); err != nil {
+			return err
+		}
 	}
+}
+
+// confirm tells the new home which originals this region has now.
+func (m *Mover) confirm(ctx context.Context, r run, asked transfer.Merged) (call transfer.Merge, _ error) {
+	if err := m.cfg.Data.Secrets.CatchUp(ctx); err != nil {
+		return call, err
+	}
+	in, exists := m.cfg.Data.View().NamespaceNamed(r.Space.Tenant, r.Space.Namespace)
+	if leaving, err := m.cfg.Federation.Adopter().Leaving(); err != nil || leaving || !exists {
+		return call, cmp.Or(err, error(errNoOriginals))
+	}
+	space, err := m.cfg.Data.Open(in)
+	if err != nil {
+		return call, err
+	}
+	defer space.Close()
+	if space.Hold > adoption.RetirementHold {
+		return call, errNoOriginals
+	}
+	return space.Confirm(asked)
+}
+
+// CheckWithdrawn implements adoption.Data.
+func (m *Mover) CheckWithdrawn() error {
+	all, err := m.runs()
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	return fault.New(fault.Conflict, "an unfinished retirement of region %s has copied data to region %s",
+		m.cfg.Data.View().Region(), m.cfg.Federation.Homes().Name(all[0].Region)).
+		WithHint("finish that one first, or wait a minute until its copies are withdrawn")
 }
 
 // awaitWithdrawal removes the copies of abandoned runs. A job that writes waits until they cannot return, because it would take them
@@ -180,15 +253,33 @@ func (m *Mover) tidy(ctx context.Context) {
 	var warned time.Time
 	for lifecycle.Sleep(ctx, reviewEvery) {
 		_, err := m.withdraw(ctx)
-		if err = cmp.Or(err, m.keepArrivals(ctx)); err != nil && ctx.Err() == nil && time.Since(warned) > warnEvery {
+		if err = cmp.Or(err, m.keepOfFormerPeers(ctx)); err != nil && ctx.Err() == nil && time.Since(warned) > warnEvery {
 			m.cfg.Log.Warn("cannot tidy up after a retirement; retrying", "error", err)
 			warned = time.Now()
 		}
 	}
 }
 
-// keepArrivals deletes the lists of what former peers have sent, so that it can no longer be withdrawn.
-func (m *Mover) keepArrivals(ctx context.Context) error {
+func (m *Mover) keepOfFormerPeers(ctx context.Context) error {
+	_, err := m.keepArrivals(ctx, func(rows state.Reader, from [16]byte, _ string) (bool, error) {
+		peer, err := isPeer(rows, from)
+		return !peer, err
+	})
+	return err
+}
+
+// Keep implements adoption.Data.
+func (m *Mover) Keep(ctx context.Context, region [16]byte) (bool, error) {
+	m.receiving.Lock()
+	defer m.receiving.Unlock()
+	return m.keepArrivals(ctx, func(_ state.Reader, from [16]byte, _ string) (bool, error) { return from == region, nil })
+}
+
+// keepArrivals deletes some lists of what other regions have sent, so that it can no longer be withdrawn. selects also gets the part of
+// a name that follows the sender.
+func (m *Mover) keepArrivals(
+	ctx context.Context, selects func(rows state.Reader, from [16]byte, rest string) (bool, error),
+) (found bool, _ error) {
 	var lists []record.TxnOp
 	err := m.read(func(rows state.Reader) error {
 		var names []string
@@ -198,11 +289,11 @@ func (m *Mover) keepArrivals(ctx context.Context) error {
 		})
 		for i := 0; err == nil && i < len(names); i++ {
 			var id [16]byte
-			text, _, _ := strings.Cut(names[i][len(transfer.ArrivalsPrefix):], "/")
+			text, rest, _ := strings.Cut(names[i][len(transfer.ArrivalsPrefix):], "/")
 			decoded, _ := hex.DecodeString(text) // no peer has a damaged ID
 			copy(id[:], decoded)
-			var peer bool
-			if peer, err = isPeer(rows, id); !peer {
+			var selected bool
+			if selected, err = selects(rows, id, rest); selected {
 				lists = append(lists, record.TxnOp{Type: record.TxnDelete, Key: settingKey(names[i])})
 			}
 		}
@@ -213,5 +304,5 @@ func (m *Mover) keepArrivals(ctx context.Context) error {
 			err = m.change(ctx, "federation", batch...)
 		}
 	}
-	return err
+	return len(lists) > 0, err
 }
