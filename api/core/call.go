@@ -1,10 +1,6 @@
 package core
 
-import (
-	"context"
-
-	"supercluster/region/record"
-)
+import "context"
 
 // Call is the state of one API call that handlers and forwarding share.
 type Call struct {
@@ -28,13 +24,6 @@ type Call struct {
 	Defer Deferrer
 	// OmitConfig is set if the client does not read the entry in the response to PutConfig.
 	OmitConfig bool
-}
-
-// Deferrer takes over a call whose only remaining step is an operation in the data shard.
-type Deferrer interface {
-	// Propose returns an error that the handler must return at once. The server later calls respond with what
-	// Writes.Propose would return.
-	Propose(op *record.Op, respond func(record.Result, error) (any, error)) error
 }
 
 type callKey struct{}

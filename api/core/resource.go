@@ -242,6 +242,17 @@ func putVerb(createOnly bool) access.Verb {
 	return access.VerbPut
 }
 
+// PrepareConfigDelete authorizes and builds what Delete proposes for a config entry, which needs no review or view.
+func (w *Writes) PrepareConfigDelete(
+	ctx context.Context, c *Caller, ref registry.Ref, expect uint64, o *pb.WriteOptions,
+) (record.Op, error) {
+	if err := mayWrite(c, access.VerbDelete, ref, nil); err != nil {
+		return record.Op{}, err
+	}
+	with := w.Of(ctx, c, o)
+	return Find(ctx, w.reads, func(v *registry.View) (record.Op, error) { return registry.DeleteResourceOp(v, ref, expect, with) })
+}
+
 // Delete removes a record of any kind.
 func (w *Writes) Delete(ctx context.Context, c *Caller, ref registry.Ref, expect uint64, o *pb.WriteOptions) (record.Result, error) {
 	if err := mayWrite(c, access.VerbDelete, ref, nil); err != nil {

@@ -89,11 +89,11 @@ func (w *Writes) Propose(ctx context.Context, op record.Op) (record.Result, erro
 
 func (w *Writes) propose(ctx context.Context, op record.Op) (record.Result, error) {
 	res, err := w.cfg.Region.Propose(ctx, op)
-	return res, w.Judge(op, res, err)
+	return res, w.judge(op, res, err)
 }
 
-// Judge returns the error of a write, given what the region has returned for its operation.
-func (w *Writes) Judge(op record.Op, res record.Result, err error) error {
+// judge returns the error of a write, given what the region has returned for its operation.
+func (w *Writes) judge(op record.Op, res record.Result, err error) error {
 	if err != nil && res.Status == record.StatusOK {
 		return err
 	}
@@ -103,10 +103,15 @@ func (w *Writes) Judge(op record.Op, res record.Result, err error) error {
 // Apply is Propose for operations that the registry has not built. A comparison that does not hold is no error.
 func (w *Writes) Apply(ctx context.Context, op record.Op) (record.Result, error) {
 	res, err := w.cfg.Region.Propose(ctx, op)
+	return res, w.judgeQuota(op, res, err)
+}
+
+// judgeQuota is judge for Apply.
+func (w *Writes) judgeQuota(op record.Op, res record.Result, err error) error {
 	if res.Status == record.StatusQuota {
-		err = w.tenants.rejectedWrite(op, res)
+		return w.tenants.rejectedWrite(op, res)
 	}
-	return res, err
+	return err
 }
 
 // outcome judges the result of an operation in the words of the registry. What has its home elsewhere names that region, of which the store

@@ -47,16 +47,25 @@ func (s Space) leasePlace(ctx context.Context, verb access.Verb) (place, error) 
 // Grant creates a lease, and returns its ID. If id is 0, it chooses one. With release, the keys are kept
 // when the lease ends.
 func (s Space) Grant(ctx context.Context, id uint64, ttl time.Duration, release bool, options *pb.WriteOptions) (uint64, record.Result, error) {
-	at, err := s.leasePlace(ctx, access.VerbCreate)
+	w, err := s.PrepareGrant(ctx, id, ttl, release, options)
 	if err != nil {
 		return 0, record.Result{}, err
+	}
+	result, err := w.Judge(w.Store.Apply(ctx, w.Op))
+	return w.Op.Grant.Lease.ID, result, err
+}
+
+// PrepareGrant is Grant up to its proposal.
+func (s Space) PrepareGrant(ctx context.Context, id uint64, ttl time.Duration, release bool, options *pb.WriteOptions) (*Write, error) {
+	at, err := s.leasePlace(ctx, access.VerbCreate)
+	if err != nil {
+		return nil, err
 	}
 	if id == 0 {
 		id = newLeaseID(options.GetRequestId())
 	}
 	grant := &record.Grant{Lease: at.lease(id), TTL: int64(ttl), Release: release, Owner: s.caller.Principal.Name}
-	result, err := s.propose(ctx, at, record.Op{Type: record.OpGrant, Grant: grant}, options)
-	return id, result, err
+	return s.prepare(ctx, at, record.Op{Type: record.OpGrant, Grant: grant}, options), nil
 }
 
 // newLeaseID returns a positive ID. A retry with the same request ID gets the same one.
@@ -76,14 +85,23 @@ func errNoLease(id uint64) error {
 
 // Revoke ends a lease. The caller must be allowed to delete each of its keys.
 func (s Space) Revoke(ctx context.Context, id uint64, options *pb.WriteOptions) (record.Result, error) {
-	at, err := s.leasePlace(ctx, access.VerbDelete)
+	w, err := s.PrepareRevoke(ctx, id, options)
 	if err != nil {
 		return record.Result{}, err
 	}
-	if err := s.allowAttached(ctx, at, access.VerbDelete, []uint64{id}, false); err != nil {
-		return record.Result{}, err
+	return w.Judge(w.Store.Apply(ctx, w.Op))
+}
+
+// PrepareRevoke is Revoke up to its proposal.
+func (s Space) PrepareRevoke(ctx context.Context, id uint64, options *pb.WriteOptions) (*Write, error) {
+	at, err := s.leasePlace(ctx, access.VerbDelete)
+	if err != nil {
+		return nil, err
 	}
-	return s.propose(ctx, at, record.Op{Type: record.OpRevoke, Revoke: &record.Revoke{Lease: at.lease(id)}}, options)
+	if err := s.allowAttached(ctx, at, access.VerbDelete, []uint64{id}, false); err != nil {
+		return nil, err
+	}
+	return s.prepare(ctx, at, record.Op{Type: record.OpRevoke, Revoke: &record.Revoke{Lease: at.lease(id)}}, options), nil
 }
 
 // allowAttached requires a verb on each key of some leases.

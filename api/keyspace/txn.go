@@ -154,17 +154,35 @@ func (s Space) allowWrite(verb access.Verb, span Span, previous bool) error {
 
 // Txn runs a transaction. options may be nil. A transaction without writes is a read, which local applies to.
 func (s Space) Txn(ctx context.Context, t *Txn, options *pb.WriteOptions, local bool) (Result, error) {
-	if err := s.authorize(t); err != nil {
-		return Result{}, err
-	}
-	at, err := s.resolve(ctx)
+	at, err := s.admit(ctx, t)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.allowAttach(ctx, at, t); err != nil {
-		return Result{}, err
-	}
 	return s.run(ctx, at, t, options, local)
+}
+
+// PrepareWrite is Txn for one conditional put or delete, up to its proposal.
+func (s Space) PrepareWrite(ctx context.Context, conditions []Compare, write Op, options *pb.WriteOptions) (w *Write, err error) {
+	w = &Write{space: s, then: [1]Op{write}}
+	w.txn = Txn{If: conditions, Then: w.then[:]}
+	if w.at, err = s.admit(ctx, &w.txn); err != nil {
+		return nil, err
+	}
+	w.Store, w.Op = s.keys.cfg.Core.Writes, record.Op{Type: record.OpTxn, Txn: w.txn.stored(w.at)}
+	s.sign(ctx, w.at, &w.Op, options)
+	return w, nil
+}
+
+// admit authorizes a transaction and resolves its namespace.
+func (s Space) admit(ctx context.Context, t *Txn) (place, error) {
+	if err := s.authorize(t); err != nil {
+		return place{}, err
+	}
+	at, err := s.resolve(ctx)
+	if err != nil {
+		return place{}, err
+	}
+	return at, s.allowAttach(ctx, at, t)
 }
 
 // run runs an authorized transaction.
@@ -187,6 +205,11 @@ func (s Space) run(ctx context.Context, at place, t *Txn, options *pb.WriteOptio
 	if err != nil {
 		return Result{}, err
 	}
+	return s.resultOf(ctx, at, t, applied)
+}
+
+// resultOf returns the result of a transaction that has been applied, and records its effects.
+func (s Space) resultOf(ctx context.Context, at place, t *Txn, applied record.Result) (_ Result, err error) {
 	result, ok := plainResult(t, applied)
 	if !ok {
 		result, err = s.keys.replay(ctx, at, t, applied)

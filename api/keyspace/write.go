@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -15,6 +16,45 @@ var errRequestIDReused = fault.New(fault.Conflict, "the request ID was already u
 
 // propose has the region apply an operation on behalf of the caller.
 func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.WriteOptions) (record.Result, error) {
+	s.sign(ctx, at, &op, options)
+	result, err := s.keys.cfg.Core.Writes.Apply(ctx, op)
+	return s.judge(at, op, result, err)
+}
+
+// Write is an authorized operation for core.ApplyLast.
+type Write struct {
+	// Store has the namespace.
+	Store *core.Writes
+	Op    record.Op
+
+	space Space
+	at    place
+	// txn and then are set by PrepareWrite. They are fields to save allocations.
+	txn  Txn
+	then [1]Op
+}
+
+// prepare returns the write that propose would apply.
+func (s Space) prepare(ctx context.Context, at place, op record.Op, options *pb.WriteOptions) *Write {
+	s.sign(ctx, at, &op, options)
+	return &Write{Store: s.keys.cfg.Core.Writes, Op: op, space: s, at: at}
+}
+
+// Judge checks what the store has returned for a write of a lease, and records its effect.
+func (w *Write) Judge(applied record.Result, err error) (record.Result, error) {
+	return w.space.judge(w.at, w.Op, applied, err)
+}
+
+// Result is Judge for a write of keys.
+func (w *Write) Result(ctx context.Context, applied record.Result, err error) (Result, error) {
+	if applied, err = w.Judge(applied, err); err != nil {
+		return Result{}, err
+	}
+	return w.space.resultOf(ctx, w.at, &w.txn, applied)
+}
+
+// sign adds the tenant, the request ID and the writer to an operation.
+func (s Space) sign(ctx context.Context, at place, op *record.Op, options *pb.WriteOptions) {
 	w := s.host.cfg.Core.Writes.Of(ctx, s.caller, options)
 	if op.Tenant = at.tenant; w.RequestID != "" {
 		op.RequestID, op.Seen = w.RequestID, w.Seen
@@ -32,7 +72,10 @@ func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.
 	case op.Advance != nil:
 		op.Advance.Writer = w.Writer
 	}
-	result, err := s.keys.cfg.Core.Writes.Apply(ctx, op)
+}
+
+// judge checks what the region has returned for an operation, and records its effect.
+func (s Space) judge(at place, op record.Op, result record.Result, err error) (record.Result, error) {
 	if err == nil && op.Txn != nil && result.Txn == nil {
 		err = errRequestIDReused
 	}

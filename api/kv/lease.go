@@ -56,16 +56,21 @@ func (s *LeaseService) GrantLease(ctx context.Context, req *pb.GrantLeaseRequest
 	if !req.GetTtl().IsValid() || ttl < time.Second || int64(ttl) > record.MaxLeaseTTL {
 		return nil, fault.Field("ttl", "must be between 1s and %ds", record.MaxLeaseTTL/int64(time.Second))
 	}
-	id, result, err := s.space(ctx, req).Grant(ctx, uint64(req.GetId()), ttl, req.GetKeepKeys(), req.GetOptions())
+	w, err := s.space(ctx, req).PrepareGrant(ctx, uint64(req.GetId()), ttl, req.GetKeepKeys(), req.GetOptions())
 	if err != nil {
 		return nil, err
 	}
-	var l keyspace.Lease
-	l.ID, l.TTL, l.Release, l.Owner = id, int64(ttl), req.GetKeepKeys(), core.CallFrom(ctx).Caller.Principal.Name
-	if !result.Duplicate { // otherwise the TTL began with an earlier request
-		l.Remaining = ttl - time.Since(began)
-	}
-	return &pb.GrantLeaseResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate), Lease: leaseOf(&l)}, nil
+	return core.ApplyLast(ctx, w.Store, w.Op, func(result record.Result, err error) (*pb.GrantLeaseResponse, error) {
+		if result, err = w.Judge(result, err); err != nil {
+			return nil, err
+		}
+		var l keyspace.Lease
+		l.ID, l.TTL, l.Release, l.Owner = w.Op.Grant.Lease.ID, int64(ttl), req.GetKeepKeys(), w.Op.Grant.Owner
+		if !result.Duplicate { // otherwise the TTL began with an earlier request
+			l.Remaining = ttl - time.Since(began)
+		}
+		return &pb.GrantLeaseResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate), Lease: leaseOf(&l)}, nil
+	})
 }
 
 // RevokeLease ends a lease.
@@ -73,11 +78,16 @@ func (s *LeaseService) RevokeLease(ctx context.Context, req *pb.RevokeLeaseReque
 	if err := requireLease("id", req.GetId()); err != nil {
 		return nil, err
 	}
-	result, err := s.space(ctx, req).Revoke(ctx, uint64(req.GetId()), req.GetOptions())
+	w, err := s.space(ctx, req).PrepareRevoke(ctx, uint64(req.GetId()), req.GetOptions())
 	if err != nil {
 		return nil, err
 	}
-	return &pb.RevokeLeaseResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate)}, nil
+	return core.ApplyLast(ctx, w.Store, w.Op, func(result record.Result, err error) (*pb.RevokeLeaseResponse, error) {
+		if result, err = w.Judge(result, err); err != nil {
+			return nil, err
+		}
+		return &pb.RevokeLeaseResponse{Header: s.writeHeader(req, result.Revision, result.Duplicate)}, nil
+	})
 }
 
 // KeepAliveLeases renews leases.

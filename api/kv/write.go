@@ -25,22 +25,30 @@ type conditional interface {
 	GetOptions() *pb.WriteOptions
 }
 
-// write runs one operation if the comparisons of the request hold, and returns its result.
-func (s *KeyService) write(ctx context.Context, req conditional, op keyspace.Op) (*pb.WriteHeader, keyspace.Result, error) {
+// write ends a handler with one operation, which runs if the comparisons of the request hold. See core.ProposeLast for the rules.
+func write[R any](
+	ctx context.Context, s *KeyService, req conditional, op keyspace.Op, respond func(*pb.WriteHeader, keyspace.Result) (R, error),
+) (none R, _ error) {
 	conditions, err := comparesOf("compare", req.GetCompare())
 	if err != nil {
-		return nil, keyspace.Result{}, err
+		return none, err
 	}
-	result, err := s.space(ctx, req).Txn(ctx, &keyspace.Txn{If: conditions, Then: []keyspace.Op{op}}, req.GetOptions(), false)
-	switch {
-	case err != nil:
-		return nil, keyspace.Result{}, err
-	case !result.Succeeded:
-		return nil, keyspace.Result{}, errCondition(conditions)
-	case len(result.Results) == 0:
-		return nil, keyspace.Result{}, fault.New(fault.Conflict, "the request ID was already used for another operation")
+	w, err := s.space(ctx, req).PrepareWrite(ctx, conditions, op, req.GetOptions())
+	if err != nil {
+		return none, err
 	}
-	return s.writeHeader(req, result.Revision, result.Duplicate), result.Results[0], nil
+	return core.ApplyLast(ctx, w.Store, w.Op, func(applied record.Result, err error) (none R, _ error) {
+		result, err := w.Result(ctx, applied, err)
+		switch {
+		case err != nil:
+			return none, err
+		case !result.Succeeded:
+			return none, errCondition(conditions)
+		case len(result.Results) == 0:
+			return none, fault.New(fault.Conflict, "the request ID was already used for another operation")
+		}
+		return respond(s.writeHeader(req, result.Revision, result.Duplicate), result.Results[0])
+	})
 }
 
 func errCondition(conditions []keyspace.Compare) error {
@@ -76,10 +84,10 @@ func (s *KeyService) PutKey(ctx context.Context, req *pb.PutKeyRequest) (*pb.Put
 	if err != nil {
 		return nil, err
 	}
-	header, result, err := s.write(ctx, req, keyspace.Op{Put: put})
-	if err != nil {
-		return nil, err
-	}
+	return write(ctx, s, req, keyspace.Op{Put: put}, respondToPut)
+}
+
+func respondToPut(header *pb.WriteHeader, result keyspace.Result) (*pb.PutKeyResponse, error) {
 	resp := &pb.PutKeyResponse{Header: header}
 	if len(result.Records) > 0 {
 		resp.Previous = keyValue(&result.Records[0])
@@ -108,10 +116,10 @@ func (s *KeyService) DeleteKeys(ctx context.Context, req *pb.DeleteKeysRequest) 
 	if err != nil {
 		return nil, err
 	}
-	header, result, err := s.write(ctx, req, keyspace.Op{Delete: del})
-	if err != nil {
-		return nil, err
-	}
+	return write(ctx, s, req, keyspace.Op{Delete: del}, respondToDelete)
+}
+
+func respondToDelete(header *pb.WriteHeader, result keyspace.Result) (*pb.DeleteKeysResponse, error) {
 	resp := &pb.DeleteKeysResponse{Header: header, Deleted: result.Count, Previous: keyValues(result.Records)}
 	if proto.Size(resp) > maxResponse {
 		return nil, errResultSize(header.GetRevision())

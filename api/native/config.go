@@ -32,15 +32,10 @@ func (s configService) PutConfig(ctx context.Context, req *pb.PutConfigRequest) 
 	if err != nil {
 		return nil, err
 	}
-	if call.Defer != nil {
-		later := write // a single call keeps it on the stack
-		return nil, call.Defer.Propose(&later.Op, func(res record.Result, err error) (any, error) {
-			later.Result = res
-			return s.respondToPut(ctx, &later, warnings, err)
-		})
-	}
-	write.Result, err = s.api.core.Writes.Propose(ctx, write.Op)
-	return s.respondToPut(ctx, &write, warnings, err)
+	return core.ProposeLast(ctx, s.api.core.Writes, write.Op, func(res record.Result, err error) (*pb.PutConfigResponse, error) {
+		write.Result = res
+		return s.respondToPut(ctx, &write, warnings, err)
+	})
 }
 
 // respondToPut returns the response to a put that has been proposed.
@@ -157,8 +152,16 @@ func configEntry(v *core.Reading, ns registry.NamespaceKey, rec record.Record, k
 
 func (s configService) DeleteConfig(ctx context.Context, req *pb.DeleteConfigRequest) (*pb.DeleteConfigResponse, error) {
 	ref := registry.RefTo(record.KindConfig, req.GetTenant(), req.GetNamespace(), req.GetName())
-	header, err := resourceService{api: s.api}.delete(ctx, ref, req.GetExpectRevision(), req.GetOptions(), false)
-	return &pb.DeleteConfigResponse{Header: header}, err
+	op, err := s.api.core.Writes.PrepareConfigDelete(ctx, core.CallFrom(ctx).Caller, ref, req.GetExpectRevision(), req.GetOptions())
+	if err != nil {
+		return nil, err
+	}
+	return core.ProposeLast(ctx, s.api.core.Writes, op, func(res record.Result, err error) (*pb.DeleteConfigResponse, error) {
+		if err != nil {
+			return nil, err
+		}
+		return &pb.DeleteConfigResponse{Header: core.WriteHeader(res)}, nil
+	})
 }
 
 func (s configService) ListConfigHistory(ctx context.Context, req *pb.ListConfigHistoryRequest) (*pb.ListConfigHistoryResponse, error) {

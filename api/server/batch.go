@@ -28,10 +28,22 @@ var errDeferred = errors.New("the write is proposed with its batch")
 func batchService(s *Server) rpc.Service {
 	service := &batches.Service{Call: s.serveBatched, Stopping: s.stopping, SendTimeout: s.cfg.Limits.SendTimeout}
 	if s.cfg.Queue != nil && s.cfg.Tracer == nil { // a span of the commit needs a goroutine that waits for it
-		service.Defers = func(method string) bool { return method == pb.ConfigService_PutConfig_FullMethodName }
-		service.Flush = s.cfg.Queue.Flush
+		service.Defers, service.Flush = defers, s.cfg.Queue.Flush
 	}
 	return service.Describe()
+}
+
+// defers reports whether the handler of a method ends with core.ProposeLast or core.ApplyLast. The other methods of a batch
+// wait for the view, or may have to build and propose their operation again.
+func defers(method string) bool {
+	switch method {
+	case pb.ConfigService_PutConfig_FullMethodName, pb.ConfigService_DeleteConfig_FullMethodName,
+		pb.KVService_PutKey_FullMethodName, pb.KVService_DeleteKeys_FullMethodName,
+		pb.LeaseService_GrantLease_FullMethodName, pb.LeaseService_RevokeLease_FullMethodName:
+		return true
+	default:
+		return false
+	}
 }
 
 // batchedCall is a write of a batch. Its handler can leave the operation to it, which splits the chain in two: the steps up to
@@ -66,6 +78,12 @@ func (s *Server) serveBatched(w *batches.Write) {
 	}
 }
 
+// Proposes implements core.Deferrer.
+func (b *batchedCall) Proposes(w *core.Writes) bool { return w == b.s.core.Writes }
+
+// Detach implements core.Deferrer.
+func (b *batchedCall) Detach() { b.write.Detach() }
+
 // Propose implements core.Deferrer. The operation is submitted only after the chain has returned, since its result can arrive at once.
 func (b *batchedCall) Propose(op *record.Op, respond func(record.Result, error) (any, error)) error {
 	b.op, b.respond = op, respond
@@ -90,7 +108,10 @@ func (b *batchedCall) resume() {
 
 func (b *batchedCall) conclude(ctx context.Context) (resp any, err error) {
 	defer b.recoverTo(&err)
-	resp, err = b.respond(b.result, b.s.core.Writes.Judge(*b.op, b.result, b.err))
+	if err = b.err; err == nil {
+		err = b.result.Fault(b.op)
+	}
+	resp, err = b.respond(b.result, err)
 	return b.u.conclude(ctx, b.s, b.c, resp, err)
 }
 

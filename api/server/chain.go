@@ -123,7 +123,10 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 
 // conclude turns what the handler has returned into the result of the call.
 func (u *unaryMethod) conclude(ctx context.Context, s *Server, c *call, resp any, err error) (any, error) {
-	c.shared.Defer = nil // a handler that runs again waits for its write
+	if d := c.shared.Defer; d != nil && errors.Is(err, record.ErrHeld) { // the handler runs again, and waits for its write
+		d.Detach()
+	}
+	c.shared.Defer = nil
 	resp, err = u.complete(ctx, s, c, resp, err)
 	if c.rejoining {
 		err = withheldWhileRejoining(c.row, err)

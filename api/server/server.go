@@ -75,7 +75,7 @@ type Config struct {
 	AllowLinkLocal bool
 	IsServer       func(netip.AddrPort) bool
 
-	// Queue takes the batched puts for Region. If it is nil, each has a goroutine that calls Region.Propose.
+	// Queue takes batched writes for Region. If it is nil, each has a goroutine that calls Region.Propose.
 	Queue Queue
 
 	Region     native.Region

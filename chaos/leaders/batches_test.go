@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	goclient "supercluster/client"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 )
@@ -56,6 +58,42 @@ func TestBatchesInAMixedRegion(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// A batch is in flight when the leader goes, so its writes are proposed again or retried. Each must be applied exactly once.
+func TestBatchesOutliveTheLeader(t *testing.T) {
+	region, err := procs.GroupFor(t).StartRegion(t.Context(), need.Server(t), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, end := range map[string]func(*procs.Process){
+		"stopped": func(p *procs.Process) { p.Stop() },
+		"killed":  func(p *procs.Process) { _ = p.Kill() },
+	} {
+		leader, err := region.AwaitLeader(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var writers sync.WaitGroup
+		for i := range region.GRPC {
+			c, err := goclient.New(goclient.Config{Servers: slices.Concat(region.GRPC[i:], region.GRPC[:i]), Timeout: time.Minute})
+			if err != nil {
+				t.Fatal(err)
+			}
+			writers.Go(func() {
+				defer c.Close()
+				writeChains(t.Context(), t, c, fmt.Sprint(name, i, "/"), func() {
+					if i == 0 {
+						end(leader)
+					}
+				})
+			})
+		}
+		writers.Wait()
+		if err := region.Restart(slices.Index(region.Servers, leader)); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func writeChains(ctx context.Context, t *testing.T, c *goclient.Client, prefix string, halfway func()) {

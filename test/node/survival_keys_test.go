@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -178,6 +179,33 @@ func TestSurvival_LockFencesConfig(t *testing.T) {
 	written := importOK(keys.PutKey(ctx, &pb.PutKeyRequest{Put: k})).GetHeader()
 	session = &pb.ReadOptions{Session: written.GetSessionToken()}
 	importOK(pb.NewConfigServiceClient(two).GetConfig(ctx, &pb.GetConfigRequest{Name: "c", Read: session}))
+}
+
+func TestSurvival_BatchWritesEachKeyToItsStore(t *testing.T) {
+	_, all := startGroupRegions(t, 3)
+	surviveEverywhere(all)
+	all[0].do("namespace create local")
+	stream := importOK(pb.NewBatchServiceClient(all[0].nativeConn()).StreamWrites(within(t, time.Minute)))
+	request := &pb.StreamWritesRequest{}
+	for id, namespace := range []string{"local", "default", "local", "default"} {
+		put := &pb.PutKeyRequest{Namespace: namespace, Put: &pb.KeyPut{Key: fmt.Append(nil, "k", id), Value: []byte("batched")}}
+		request.Writes = append(request.Writes, &pb.BatchedWrite{
+			Id: uint64(id), Method: pb.KVService_PutKey_FullMethodName, Request: importOK(proto.Marshal(put)),
+		})
+	}
+	importOK(0, stream.Send(request))
+	for left := len(request.GetWrites()); left > 0; {
+		for _, result := range importOK(stream.Recv()).GetResults() {
+			left--
+			var put pb.PutKeyResponse
+			importOK(0, proto.Unmarshal(result.GetResponse(), &put))
+			if len(result.GetStatus()) > 0 || (put.GetHeader().GetRegion() == "dc1") != (result.GetId()%2 == 0) {
+				t.Errorf("write %d: %v, %q", result.GetId(), &put, result.GetStatus())
+			}
+		}
+	}
+	all[0].shows("kv get k2 -n local", "batched")
+	all[1].shows("kv get k3", "batched")
 }
 
 func TestSurvival_LowestQuotaApplies(t *testing.T) {

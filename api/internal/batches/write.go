@@ -45,12 +45,17 @@ func (w *Write) Deadline() (time.Time, bool) { return w.deadline, !w.deadline.Is
 // Value implements context.Context.
 func (w *Write) Value(key any) any { return w.session.base.Value(key) }
 
-// Done implements context.Context. Its caller is about to wait, so the writes behind this one go on without it.
-func (w *Write) Done() <-chan struct{} {
+// Detach lets the writes behind this one go on without it. A write that waits for its context need not call it.
+func (w *Write) Detach() {
 	if w.Deferrable {
 		w.session.starting.spread()
 		w.session.finishing.spread()
 	}
+}
+
+// Done implements context.Context. Its caller is about to wait.
+func (w *Write) Done() <-chan struct{} {
+	w.Detach()
 	return w.await().Done()
 }
 
