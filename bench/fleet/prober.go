@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -35,11 +37,13 @@ const (
 type proberConfig struct {
 	Servers       []string
 	CA, Cert, Key string // paths
+	// Readiness has the URL of each server's /readyz, if all will restart.
+	Readiness []string
 }
 
 // startProber starts the process that runs Probe. stop ends it and stores its result. In this process the probes would
 // wait behind the goroutines of all sidecars, and measure the simulator instead of the servers.
-func (f *fleet) startProber(ctx context.Context, out *Probes) (stop func() error, err error) {
+func (f *fleet) startProber(ctx context.Context, all bool, out *Probes) (stop func() error, err error) {
 	cmd := exec.CommandContext(ctx, f.opt.Prober[0], f.opt.Prober[1:]...)
 	cmd.Stderr = f.opt.Progress
 	in, inErr := cmd.StdinPipe()
@@ -58,6 +62,11 @@ func (f *fleet) startProber(ctx context.Context, out *Probes) (stop func() error
 		return nil
 	}
 	cfg := proberConfig{Servers: r.GRPC, CA: r.file("ca.pem"), Cert: r.file(operator + ".pem"), Key: r.file(operator + ".key")}
+	if all {
+		for _, listen := range r.Listen {
+			cfg.Readiness = append(cfg.Readiness, "https://"+listen["http"]+"/readyz")
+		}
+	}
 	if err := errors.Join(json.NewEncoder(in).Encode(cfg), results.Decode(out)); err != nil {
 		return nil, errors.Join(err, stop())
 	}
@@ -71,28 +80,35 @@ func Probe(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err := json.NewDecoder(in).Decode(&cfg); err != nil {
 		return err
 	}
-	c, err := cfg.connect()
+	secure, err := cfg.tls()
+	if err != nil {
+		return err
+	}
+	c, err := connect(cfg.Servers, secure)
 	if err != nil {
 		return err
 	}
 	defer c.close()
 	var result Probes
+	var writes, heartbeats calls
+	readiness := watchReadiness(ctx, cfg.Readiness, secure)
+	defer readiness()
 	if err := errors.Join(c.addChecks(ctx), json.NewEncoder(out).Encode(result)); err != nil {
 		return err
 	}
 	done := make(chan struct{})
 	var group errgroup.Group
 	group.Go(func() error {
-		return repeat(done, &result.Writes, func(n int) error {
+		return repeat(done, &writes, func(n int) error {
 			return c.register(ctx, &pb.Instance{Service: probeService, Id: "written", Address: "127.0.0.1", Port: 2, Weight: uint32(1 + n%1000)})
 		})
 	})
 	group.Go(func() error {
-		return repeat(done, &result.Heartbeats, func(int) error { return c.heartbeat(ctx) })
+		return repeat(done, &heartbeats, func(int) error { return c.heartbeat(ctx) })
 	})
 	// A check can expire only while a heartbeat is delayed, so the reads must not wait for the heartbeats.
 	group.Go(func() error {
-		return repeat(done, new(measure.Sample), func(int) error {
+		return repeat(done, new(calls), func(int) error {
 			if !c.passing(ctx) {
 				result.Unhealthy++
 			}
@@ -104,10 +120,48 @@ func Probe(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err := errors.Join(err, group.Wait()); err != nil {
 		return err
 	}
+	ready := readiness()
+	result.Writes, result.SlowestWrite = writes.since(time.Time{}), writes.since(ready).Max
+	result.Heartbeats, result.SlowestHeartbeat = heartbeats.since(time.Time{}), heartbeats.since(ready).Max
 	return json.NewEncoder(out).Encode(result)
 }
 
-func (cfg proberConfig) connect() (*client, error) {
+// watchReadiness polls each URL until it has failed and then succeeded. stop returns when the first of those successful requests
+// began, since a busy server answers late, or zero if there was none.
+func watchReadiness(ctx context.Context, urls []string, secure *tls.Config) (stop func() time.Time) {
+	ctx, cancel := context.WithCancel(ctx)
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: secure.Clone()}}
+	ready := make([]time.Time, len(urls))
+	var group sync.WaitGroup
+	for n, url := range urls {
+		group.Go(func() {
+			for failed := false; ready[n].IsZero() && sleep(ctx, probeInterval/2) == nil; {
+				began := time.Now()
+				req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+				if err == nil {
+					_, err = fetch(client, req)
+				}
+				if err != nil {
+					failed = true
+				} else if failed {
+					ready[n] = began
+				}
+			}
+		})
+	}
+	return func() (first time.Time) {
+		cancel()
+		group.Wait()
+		for _, at := range ready {
+			if !at.IsZero() && (first.IsZero() || at.Before(first)) {
+				first = at
+			}
+		}
+		return first
+	}
+}
+
+func (cfg proberConfig) tls() (*tls.Config, error) {
 	ca, caErr := os.ReadFile(cfg.CA)
 	own, ownErr := tls.LoadX509KeyPair(cfg.Cert, cfg.Key)
 	if err := errors.Join(caErr, ownErr); err != nil {
@@ -115,9 +169,13 @@ func (cfg proberConfig) connect() (*client, error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	place := procs.Place{TLS: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS13}}
+	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS13}, nil
+}
+
+func connect(servers []string, secure *tls.Config) (*client, error) {
+	place := procs.Place{TLS: secure}
 	c := &client{}
-	for _, address := range cfg.Servers {
+	for _, address := range servers {
 		conns, err := place.Connect(address, 1)
 		if err != nil {
 			c.close()
@@ -129,18 +187,30 @@ func (cfg proberConfig) connect() (*client, error) {
 	return c, nil
 }
 
-// repeat runs a step until done is closed, and summarizes its durations.
-func repeat(done <-chan struct{}, result *measure.Sample, step func(n int) error) error {
+// calls has the beginning and the end of each call.
+type calls [][2]time.Time
+
+// since summarizes the durations of the calls, without their parts before a time.
+func (c calls) since(from time.Time) measure.Sample {
 	var took []time.Duration
+	for _, call := range c {
+		if call[1].After(from) {
+			took = append(took, min(call[1].Sub(call[0]), call[1].Sub(from)))
+		}
+	}
+	return measure.Summary(took, 0)
+}
+
+// repeat runs a step until done is closed, and records each.
+func repeat(done <-chan struct{}, made *calls, step func(n int) error) error {
 	for {
 		began := time.Now()
-		if err := step(len(took)); err != nil {
+		if err := step(len(*made)); err != nil {
 			return err
 		}
-		took = append(took, time.Since(began))
+		*made = append(*made, [2]time.Time{began, time.Now()})
 		select {
 		case <-done:
-			*result = measure.Summary(took, 0)
 			return nil
 		case <-time.After(probeInterval):
 		}

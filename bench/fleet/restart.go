@@ -15,7 +15,7 @@ func (f *fleet) restartLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.result.RestartOne, err = f.restart(ctx, func() error {
+	f.result.RestartOne, err = f.restart(ctx, false, func() error {
 		f.region.Servers[node].Stop()
 		return f.region.restart(node)
 	})
@@ -23,8 +23,8 @@ func (f *fleet) restartLeader(ctx context.Context) error {
 }
 
 // restartAll kills all servers, and starts them again.
-func (f *fleet) restartAll(ctx context.Context) (err error) {
-	f.result.RestartAll, err = f.restart(ctx, func() (err error) {
+func (f *fleet) restartAll(ctx context.Context) error {
+	r, err := f.restart(ctx, true, func() (err error) {
 		for _, p := range f.region.Servers {
 			err = errors.Join(err, p.Kill())
 		}
@@ -33,14 +33,17 @@ func (f *fleet) restartAll(ctx context.Context) (err error) {
 		}
 		return err
 	})
+	f.result.RestartAll = append(f.result.RestartAll, r)
+	f.say("all sidecars are current after %.1f s and %d attempts; once a server was ready, the slowest write took %.2f s and heartbeat %.2f s",
+		r.Took.Seconds(), r.Attempts, r.SlowestWrite.Seconds(), r.SlowestHeartbeat.Seconds())
 	return err
 }
 
 // restart measures a restart until every sidecar has a change that was made after it. A response alone would not prove
 // that, and a sidecar that is up to date need not get one.
-func (f *fleet) restart(ctx context.Context, restart func() error) (Restart, error) {
+func (f *fleet) restart(ctx context.Context, all bool, restart func() error) (Restart, error) {
 	var out Restart
-	stop, err := f.startProber(ctx, &out.Probes)
+	stop, err := f.startProber(ctx, all, &out.Probes)
 	if err != nil {
 		return out, err
 	}

@@ -17,9 +17,11 @@ type Result struct {
 	// Change and SharedChange are the delays of changes to a service that few use, and to the one that all use.
 	Change, SharedChange measure.Sample
 	// Churn has the achieved rate and the delays of changes at Options.Rate.
-	Churn                  measure.Sample
-	Commands               []Command
-	RestartOne, RestartAll Restart
+	Churn      measure.Sample
+	Commands   []Command
+	RestartOne Restart
+	// RestartAll has an entry for each restart of all servers.
+	RestartAll []Restart
 	// Rebalanced counts the streams of each node, at the time Rebalancing after RestartOne.
 	Rebalanced  [Nodes]int
 	Rebalancing time.Duration
@@ -39,12 +41,16 @@ type Phase struct {
 
 // Traffic counts what the simulated sidecars did and received.
 type Traffic struct {
-	// Attempts counts connection attempts, and Repeated the Resources that a sidecar already had.
-	Attempts, Resources, Repeated, Bytes int64
+	// Attempts counts connection attempts. Of the Resources, Repeated are those that a sidecar already had, and Secrets
+	// are workload certificates and trusted roots.
+	Attempts, Resources, Repeated, Secrets, Bytes int64
 }
 
 func (t Traffic) since(before Traffic) Traffic {
-	return Traffic{t.Attempts - before.Attempts, t.Resources - before.Resources, t.Repeated - before.Repeated, t.Bytes - before.Bytes}
+	return Traffic{
+		t.Attempts - before.Attempts, t.Resources - before.Resources, t.Repeated - before.Repeated, t.Secrets - before.Secrets,
+		t.Bytes - before.Bytes,
+	}
 }
 
 // Restart describes a restart of servers.
@@ -60,6 +66,8 @@ type Restart struct {
 type Probes struct {
 	// Writes and Heartbeats are the latencies of those calls, including retries.
 	Writes, Heartbeats measure.Sample
+	// SlowestWrite and SlowestHeartbeat leave out the time until the first server was ready again, if all were down.
+	SlowestWrite, SlowestHeartbeat time.Duration
 	// Unhealthy counts how often the instance that sent the heartbeats was not seen as passing.
 	Unhealthy int
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,13 +30,22 @@ type Options struct {
 	Duration time.Duration
 	// Rebalance is the longest wait for streams to return to a restarted server.
 	Rebalance time.Duration
+	// Restarts, if positive, replaces the phases after the first load: the fleet is idle until every sidecar has reported
+	// statistics, and then all servers restart that many times.
+	Restarts int
 	// Profile is the directory for CPU and heap profiles of the servers, or empty.
 	Profile  string
 	Progress io.Writer
+	// Name begins each line of Progress.
+	Name string
 }
 
-// RebalancingPhase is the name of the phase that waits for streams to return to a restarted server.
-const RebalancingPhase = "rebalancing"
+// The names of phases.
+const (
+	// RebalancingPhase waits for streams to return to a restarted server.
+	RebalancingPhase = "rebalancing"
+	RestartAllPhase  = "restart of all"
+)
 
 // fleet is one run.
 type fleet struct {
@@ -49,75 +59,98 @@ type fleet struct {
 	delivery *delivery
 	envoys   envoys
 	result   Result
+	// reportInterval is the time between two reports of a sidecar's statistics.
+	reportInterval time.Duration
 	// background runs a function until the run ends. Its error ends the run.
 	background func(func(context.Context) error)
 }
 
-// Run starts a region and a fleet, measures them, and stops them.
-func Run(ctx context.Context, opt Options) (*Result, error) {
-	if opt.Services < MinServices || opt.Services > MaxServices || opt.Rate < 1 {
-		return nil, fmt.Errorf("a fleet needs %d to %d services and a positive rate", MinServices, MaxServices)
+// Run starts a region and a fleet for each of the options, measures them, and stops them. The fleets begin each phase
+// together, so whatever else slows the machine affects all of them. They must have the same Restarts.
+func Run(ctx context.Context, options ...Options) ([]*Result, error) {
+	var fleets []*fleet
+	for _, opt := range options {
+		if opt.Services < MinServices || opt.Services > MaxServices || opt.Rate < 1 {
+			return nil, fmt.Errorf("a fleet needs %d to %d services and a positive rate", MinServices, MaxServices)
+		}
+		group, err := procs.NewGroup()
+		if err != nil {
+			return nil, err
+		}
+		defer group.Close()
+		f := &fleet{opt: opt, began: time.Now(), mesh: newMesh(opt.Services)}
+		f.delivery = newDelivery(f.mesh)
+		if f.region, err = startRegion(ctx, group, opt.Binary); err != nil {
+			return nil, err
+		}
+		defer f.region.close()
+		fleets = append(fleets, f)
 	}
-	group, err := procs.NewGroup()
-	if err != nil {
-		return nil, err
-	}
-	defer group.Close()
-	f := &fleet{opt: opt, began: time.Now(), mesh: newMesh(opt.Services)}
-	f.delivery = newDelivery(f.mesh)
-	if f.region, err = startRegion(ctx, group, opt.Binary); err != nil {
-		return nil, err
-	}
-	defer f.region.close()
+	return runTogether(ctx, fleets)
+}
+
+func runTogether(ctx context.Context, fleets []*fleet) (results []*Result, _ error) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	f.background = func(fn func(context.Context) error) {
-		running.Go(func() {
-			if err := fn(ctx); err != nil {
-				cancel(err)
-			}
-		})
+	for _, f := range fleets {
+		f.background = func(fn func(context.Context) error) {
+			running.Go(func() {
+				if err := fn(ctx); err != nil {
+					cancel(err)
+				}
+			})
+		}
 	}
-	if err := f.run(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("%d services: %w", opt.Services, err), context.Cause(ctx), f.region.alive())
+	for n := range fleets[0].steps() {
+		var step sync.WaitGroup
+		for _, f := range fleets {
+			step.Go(func() {
+				if err := f.steps()[n](ctx); err != nil {
+					cancel(errors.Join(fmt.Errorf("%s of %d: %w", f.opt.Name, f.opt.Services, err), f.region.alive()))
+				}
+			})
+		}
+		step.Wait()
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
 	}
-	f.result.Requests, f.result.FailedRequests, f.result.EnvoyMemory = f.envoys.requests.Load(), f.envoys.failed.Load(), f.envoys.memory()
-	return &f.result, nil
+	for _, f := range fleets {
+		f.result.Requests, f.result.FailedRequests, f.result.EnvoyMemory = f.envoys.requests.Load(), f.envoys.failed.Load(), f.envoys.memory()
+		results = append(results, &f.result)
+	}
+	return results, nil
 }
 
-func (f *fleet) run(ctx context.Context) error {
-	if err := f.phase(ctx, "registration", f.populate); err != nil {
+type step = func(context.Context) error
+
+// steps returns the parts of a run, in their order.
+func (f *fleet) steps() []step {
+	phase := func(name string, run step) step {
+		return func(ctx context.Context) error { return f.phase(ctx, name, run) }
+	}
+	heap := func(ctx context.Context) (err error) {
+		f.result.LiveHeap, err = f.region.liveHeap(ctx)
 		return err
 	}
-	for _, prepare := range []func(context.Context) error{f.newSidecars, f.startEnvoys} {
-		if err := prepare(ctx); err != nil {
-			return err
-		}
+	steps := []step{phase("registration", f.populate), f.newSidecars, f.startEnvoys, phase("first load", f.firstLoad)}
+	restartAll := phase(RestartAllPhase, f.restartAll)
+	if f.opt.Restarts > 0 {
+		steps = append(steps, phase("idle", func(ctx context.Context) error { return sleep(ctx, f.reportInterval) }), heap)
+		return append(steps, slices.Repeat([]step{restartAll}, f.opt.Restarts)...)
 	}
-	err := f.phase(ctx, "first load", f.firstLoad)
-	if err == nil {
-		f.result.LiveHeap, err = f.region.liveHeap(ctx)
-	}
-	for _, p := range []struct {
-		name string
-		run  func(context.Context) error
-	}{
-		{"idle", func(ctx context.Context) error { return sleep(ctx, f.opt.Duration) }},
-		{"single changes", f.singleChanges},
-		{"shared changes", f.sharedChanges},
-		{"churn", f.churn},
-		{"commands", f.inspect},
-		{"restart of one", f.restartLeader},
-		{RebalancingPhase, f.rebalance},
-		{"restart of all", f.restartAll},
-	} {
-		if err == nil {
-			err = f.phase(ctx, p.name, p.run)
-		}
-	}
-	return err
+	return append(steps, heap,
+		phase("idle", func(ctx context.Context) error { return sleep(ctx, f.opt.Duration) }),
+		phase("single changes", f.singleChanges),
+		phase("shared changes", f.sharedChanges),
+		phase("churn", f.churn),
+		phase("commands", f.inspect),
+		phase("restart of one", f.restartLeader),
+		phase(RebalancingPhase, f.rebalance),
+		restartAll,
+	)
 }
 
 // phase runs a part of the benchmark, records its cost, and checks the configuration of all sidecars.
@@ -141,7 +174,7 @@ func (f *fleet) phase(ctx context.Context, name string, run func(context.Context
 }
 
 func (f *fleet) say(format string, args ...any) {
-	fmt.Fprintf(f.opt.Progress, "fleet of %d, %4.0f s: %s\n", f.opt.Services, time.Since(f.began).Seconds(), fmt.Sprintf(format, args...))
+	fmt.Fprintf(f.opt.Progress, "%s of %d, %4.0f s: %s\n", f.opt.Name, f.opt.Services, time.Since(f.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
 // await waits until nothing is missing. It gives up if the count stays the same for too long.

@@ -90,6 +90,7 @@ func (f *fleet) template(ctx context.Context) (sidecar.Config, error) {
 	if cfg.ReportInterval, err = time.ParseDuration(bootstrap.Flush); err != nil {
 		return cfg, fmt.Errorf("reading stats_flush_interval of a bootstrap: %w", err)
 	}
+	f.reportInterval = cfg.ReportInterval
 	f.say("sidecars report statistics every %s", cfg.ReportInterval)
 	cfg.Node.UserAgentName = "envoy"
 	cfg.Node.UserAgentVersionType = &corev3.Node_UserAgentBuildVersion{
@@ -188,5 +189,5 @@ func (f *fleet) streams() (count [Nodes]int) {
 // traffic returns the totals of all simulated sidecars.
 func (f *fleet) traffic() Traffic {
 	c := &f.counters
-	return Traffic{Attempts: c.Attempts.Load(), Resources: c.Resources.Load(), Repeated: c.Repeated.Load(), Bytes: c.Bytes.Load()}
+	return Traffic{c.Attempts.Load(), c.Resources.Load(), c.Repeated.Load(), c.Secrets.Load(), c.Bytes.Load()}
 }

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"supercluster/bench/fleet"
@@ -21,7 +23,11 @@ const (
 	fleetRequests  = "requests through the real Envoys"
 	fleetFailed    = "failed requests"
 	fleetFirstLoad = "first load"
-	proberFlag     = "fleet-prober"
+	fleetHeap      = "live heap of a server"
+	fleetCPU       = ", CPU of all servers"
+	// fleetRestarts is the number of restarts in a comparison with a baseline.
+	fleetRestarts = 3
+	proberFlag    = "fleet-prober"
 )
 
 // fleetSizes returns the numbers of services: the one of -services, or a tenth and the full size.
@@ -31,6 +37,8 @@ func fleetSizes(opt options) []int {
 		return []int{opt.services}
 	case opt.quick:
 		return []int{100}
+	case opt.baseline != "" && !opt.gate:
+		return []int{2000}
 	default:
 		return []int{1000, 10_000}
 	}
@@ -49,6 +57,7 @@ func benchFleet(ctx context.Context, opt options) ([]measure.Row, error) {
 	run := fleet.Options{
 		Prober: []string{self, "-" + proberFlag},
 		Binary: opt.binary, Envoy: procs.FindEnvoy("", "."), Upstreams: opt.upstreams, Profile: opt.profile, Progress: os.Stdout,
+		Name: "fleet", Restarts: opt.restarts,
 		Changes: 100, Rate: 1000, Duration: 5 * opt.round, Rebalance: 2 * time.Minute,
 	}
 	if run.Envoy == "" {
@@ -60,21 +69,22 @@ func benchFleet(ctx context.Context, opt options) ([]measure.Row, error) {
 	if opt.quick {
 		run.Changes, run.Duration, run.Rebalance = 20, opt.round, 0
 	}
+	if opt.restarts < 0 {
+		return nil, errors.New("-restarts must not be negative")
+	}
+	if opt.baseline != "" && !opt.gate { // the gate has no rule for these ratios
+		run.Services, run.Restarts = fleetSizes(opt)[0], cmp.Or(opt.restarts, fleetRestarts)
+		return fleetAgainst(ctx, opt.baseline, run)
+	}
 	var rows []measure.Row
 	var costs [][]measure.Row
 	for _, run.Services = range fleetSizes(opt) {
-		result, err := fleet.Run(ctx, run)
+		results, err := fleet.Run(ctx, run)
 		if err != nil {
 			return nil, err
 		}
-		costs = append(costs, fleetCosts(result))
-		measured := fleetRows(result, run)
-		if opt.baseline != "" && !opt.gate { // the gate has no rule for these ratios
-			if measured, err = fleetAgainst(ctx, opt.baseline, run, measured); err != nil {
-				return nil, err
-			}
-		}
-		for _, row := range measured {
+		costs = append(costs, fleetCosts(results[0]))
+		for _, row := range fleetRows(results[0], run) {
 			row.Name = fleetRow(run.Services, row.Name)
 			rows = append(rows, row)
 		}
@@ -93,36 +103,35 @@ func fleetRows(r *fleet.Result, run fleet.Options) []measure.Row {
 	return append(fleetFigures(r, run), fleetCosts(r)...)
 }
 
-// fleetTargets are the highest shares of the figures of release 0.3.0 that a fleet of 10,000 should need.
+// fleetTargets are the highest shares of the figures of release 0.4.0 that a fleet should need.
 var fleetTargets = map[string]float64{
-	"idle, CPU of all servers":           1.0 / 3,
-	"first load, CPU of all servers":     0.5,
-	"restart of one, CPU of all servers": 0.5,
-	"restart of all, CPU of all servers": 0.5,
-	"first load, memory of a server":     0.6,
-	"1000 changes per second, delay p50": 0.25,
+	fleet.RestartAllPhase + fleetCPU: 0.8,
+	fleetHeap:                        0.85,
 }
 
-// fleetAgainst repeats a run with an earlier build. It adds those figures to the rows, and a row for each target.
-func fleetAgainst(ctx context.Context, binary string, run fleet.Options, rows []measure.Row) (_ []measure.Row, err error) {
-	if run.Binary, err = filepath.Abs(binary); err != nil {
+// fleetAgainst runs a fleet with our build and one with an earlier build at the same time. It returns the figures of both,
+// and a row for each target.
+func fleetAgainst(ctx context.Context, binary string, run fleet.Options) (_ []measure.Row, err error) {
+	baseline := run
+	baseline.Name = "baseline"
+	if baseline.Binary, err = filepath.Abs(binary); err != nil {
 		return nil, err
 	}
 	if run.Profile != "" {
-		run.Profile = filepath.Join(run.Profile, "baseline")
+		baseline.Profile = filepath.Join(run.Profile, "baseline")
 	}
-	fmt.Println("the same fleet with", binary)
-	result, err := fleet.Run(ctx, run)
+	results, err := fleet.Run(ctx, run, baseline)
 	if err != nil {
-		measure.Print(os.Stdout, "bench fleet, without the baseline", rows)
-		return nil, fmt.Errorf("baseline: %w", err)
+		return nil, err
 	}
-	for n, earlier := range fleetRows(result, run) {
+	rows := fleetRows(results[0], run)
+	for n, earlier := range fleetRows(results[1], run) {
 		ours := rows[n]
-		rows[n] = measure.NewRow(ours.Name, ours.Unit, ours.Ours, earlier.Ours, "baseline", 0, "")
-		rows[n].Count = ours.Count
+		name := fleetRow(run.Services, ours.Name)
+		rows[n] = measure.NewRow(name, ours.Unit, ours.Ours, earlier.Ours, "baseline", 0, "")
+		rows[n].Count, rows[n].Bound = ours.Count, ours.Bound
 		if target, ok := fleetTargets[ours.Name]; ok && earlier.Ours > 0 {
-			rows = append(rows, measure.Row{Name: ours.Name + ", share of the baseline", Unit: "times", Ours: ours.Ours / earlier.Ours, Bound: target})
+			rows = append(rows, measure.Row{Name: name + ", share of the baseline", Unit: "times", Ours: ours.Ours / earlier.Ours, Bound: target})
 		}
 	}
 	return rows, nil
@@ -140,25 +149,65 @@ func fleetMemory(name string, bytes int64) measure.Row {
 	return measure.Row{Name: name, Unit: "MiB", Ours: float64(bytes) / (1 << 20)}
 }
 
-// fleetCosts returns the rows that should grow no faster than the fleet.
+// fleetCosts returns the rows that should grow no faster than the fleet. A phase that is repeated has the means.
 func fleetCosts(r *fleet.Result) []measure.Row {
-	rows := []measure.Row{fleetMemory("memory of a real Envoy", r.EnvoyMemory), fleetMemory("live heap of a server", r.LiveHeap)}
+	rows := []measure.Row{fleetMemory("memory of a real Envoy", r.EnvoyMemory), fleetMemory(fleetHeap, r.LiveHeap)}
+	var memory, cpu []measure.Row
 	for _, p := range r.Phases {
-		rows = append(rows, fleetMemory(p.Name+", memory of a server", p.Memory))
-	}
-	for _, p := range r.Phases {
+		memory = append(memory, fleetMemory(p.Name+", memory of a server", p.Memory))
 		if p.Name != fleet.RebalancingPhase { // its length varies
-			rows = append(rows, measure.Row{Name: p.Name + ", CPU of all servers", Unit: "s", Ours: p.CPU.Seconds()})
+			cpu = append(cpu, measure.Row{Name: p.Name + fleetCPU, Unit: "s", Ours: p.CPU.Seconds()})
 		}
 	}
-	return rows
+	return slices.Concat(rows, fleetMerge(memory), fleetMerge(cpu))
+}
+
+// fleetMerge replaces the rows that have the same name and unit with their mean, or with the highest if the name ends in "max".
+func fleetMerge(rows []measure.Row) (merged []measure.Row) {
+	values := map[string][]float64{}
+	for _, row := range rows {
+		if values[row.Name+row.Unit] == nil {
+			merged = append(merged, row)
+		}
+		values[row.Name+row.Unit] = append(values[row.Name+row.Unit], row.Ours)
+	}
+	for n := range merged {
+		row, sum := &merged[n], 0.0
+		for _, value := range values[row.Name+row.Unit] {
+			sum += value
+		}
+		row.Ours = sum / float64(len(values[row.Name+row.Unit]))
+		if strings.HasSuffix(row.Name, "max") {
+			row.Ours = slices.Max(values[row.Name+row.Unit])
+		}
+	}
+	return merged
 }
 
 func fleetFigures(r *fleet.Result, run fleet.Options) []measure.Row {
-	churn := fmt.Sprintf("%d changes per second, ", run.Rate)
 	rows := []measure.Row{
 		fleetTime(fleetFirstLoad, r.FirstLoad),
 		fleetCount("first load, sent to a sidecar", "bytes", r.Loaded.Bytes/int64(run.Services)),
+	}
+	if run.Restarts == 0 {
+		rows = append(rows, fleetOperation(r, run)...)
+	}
+	var restarts []measure.Row
+	for _, one := range r.RestartAll {
+		const prefix = fleet.RestartAllPhase + ", "
+		write := fleetTime(prefix+"once a server is ready, write max", one.SlowestWrite)
+		heartbeat := fleetTime(prefix+"once a server is ready, heartbeat max", one.SlowestHeartbeat)
+		write.Bound, heartbeat.Bound = ms(fleet.HealthTTL/5), ms(fleet.HealthTTL/5)
+		restarts = append(append(restarts, fleetRestart(prefix, one)...), write, heartbeat)
+	}
+	rows = append(rows, fleetMerge(restarts)...)
+	return append(rows, fleetCount(fleetRequests, "requests", r.Requests), fleetCount(fleetFailed, "requests", r.FailedRequests))
+}
+
+// fleetOperation returns the figures of the phases between the first load and the restart of all servers.
+func fleetOperation(r *fleet.Result, run fleet.Options) []measure.Row {
+	churn := fmt.Sprintf("%d changes per second, ", run.Rate)
+	rows := []measure.Row{
 		fleetTime("endpoint change p50", r.Change.P50),
 		fleetTime("endpoint change max", r.Change.Max),
 		fleetTime("endpoint change for all sidecars p50", r.SharedChange.P50),
@@ -171,9 +220,7 @@ func fleetFigures(r *fleet.Result, run fleet.Options) []measure.Row {
 	}
 	rows = append(rows, fleetRestart("restart of one, ", r.RestartOne)...)
 	rows = append(rows, fleetTime("rebalancing", r.Rebalancing))
-	rows = append(rows, fleetStreams("rebalancing, ", r.Rebalanced)...)
-	rows = append(rows, fleetRestart("restart of all, ", r.RestartAll)...)
-	return append(rows, fleetCount(fleetRequests, "requests", r.Requests), fleetCount(fleetFailed, "requests", r.FailedRequests))
+	return append(rows, fleetStreams("rebalancing, ", r.Rebalanced)...)
 }
 
 func fleetRestart(prefix string, r fleet.Restart) []measure.Row {
@@ -183,6 +230,7 @@ func fleetRestart(prefix string, r fleet.Restart) []measure.Row {
 		fleetCount(prefix+"sent", "bytes", r.Bytes),
 		fleetCount(prefix+"sent", "resources", r.Resources),
 		fleetCount(prefix+"sent again unchanged", "resources", r.Repeated),
+		fleetCount(prefix+"secrets sent", "resources", r.Secrets),
 		fleetTime(prefix+"write p50", r.Writes.P50),
 		fleetTime(prefix+"write max", r.Writes.Max),
 		fleetTime(prefix+"heartbeat max", r.Heartbeats.Max),

@@ -41,6 +41,7 @@ type options struct {
 	gate     bool // fail on a missing row and a lost order
 
 	services  int  // of `fleet`; 0: a tenth and the full size
+	restarts  int  // of all servers in `fleet`, instead of its other phases
 	upstreams bool // `fleet` declares services with --upstream
 
 	rows, proxies selection // of `builtin`
@@ -130,8 +131,11 @@ func main() {
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
 	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet, federation and start: "+
 		"write profiles of our server to this folder; builtin and sidecars: of the proxy")
-	flag.StringVar(&opt.baseline, "baseline", "", "release: the earlier build of the server; fleet: repeat the run with it; etcd: also compare native puts with it; builtin: also compare with its proxy")
-	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; 0: 1,000 and 10,000, or 100 with -quick")
+	flag.StringVar(&opt.baseline, "baseline", "", "release: the earlier build of the server; fleet: run it at the same time; "+
+		"etcd: also compare native puts with it; builtin: also compare with its proxy")
+	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; "+
+		"0: 1,000 and 10,000, or 2,000 with -baseline, or 100 with -quick")
+	flag.IntVar(&opt.restarts, "restarts", 0, "fleet: after the first load, only restart all servers this many times; 0: all phases, or 3 with -baseline")
 	flag.BoolVar(&opt.upstreams, "upstreams", false, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")
 	prober := flag.Bool(proberFlag, false, "internal: the process that writes while fleet restarts servers")
 	flag.Parse()

@@ -56,6 +56,8 @@ type Counters struct {
 	Responses, Resources, Bytes atomic.Int64
 	// Repeated counts the resources that a sidecar already had, byte for byte.
 	Repeated atomic.Int64
+	// Secrets counts the resources of that type.
+	Secrets atomic.Int64
 	// Reports counts the reports of statistics that were sent.
 	Reports atomic.Int64
 	// LastError is the reason for the most recent end of a stream or failure to connect.

@@ -61,6 +61,9 @@ func (s *state) receive(message []byte, send func([]byte)) error {
 	s.cfg.Counters.Responses.Add(1)
 	s.cfg.Counters.Bytes.Add(int64(len(message)))
 	s.cfg.Counters.Resources.Add(int64(len(r.resources)))
+	if r.typ == Secrets {
+		s.cfg.Counters.Secrets.Add(int64(len(r.resources)))
+	}
 	sub := &s.types[r.typ]
 	sub.nonces = append(sub.nonces, r.nonce)
 	delete(sub.awaited, "")
