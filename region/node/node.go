@@ -54,6 +54,7 @@ type Node struct {
 	tan      *tanLog
 	incoming incoming
 	backlog  backlog
+	bursts   bursts
 	running  chan struct{} // closed when the replica was started
 
 	hostMu   sync.RWMutex // held for reading by useHost
@@ -158,6 +159,7 @@ func (n *Node) Run(ctx context.Context) error {
 	var parts sync.WaitGroup
 	parts.Go(func() { n.grouper.run(inner, log) })
 	parts.Go(func() { n.reads.run(inner, log) })
+	parts.Go(func() { n.snapshotAfterBursts(inner) })
 	if n.cfg.Folder.self().Joined() {
 		parts.Go(func() { n.watchLeader(inner) })
 	}
@@ -263,7 +265,7 @@ func (n *Node) start() (err error) {
 		replicas = nil // they are in the snapshot that the log begins with
 	}
 	machine := func(uint64, uint64) sm.IOnDiskStateMachine {
-		return &guard{IOnDiskStateMachine: n.cfg.Machine, tan: n.tan, replica: n.cfg.Folder.Replica(), fail: n.Fail}
+		return &guard{IOnDiskStateMachine: n.cfg.Machine, tan: n.tan, replica: n.cfg.Folder.Replica(), fail: n.Fail, applied: &n.bursts.recent}
 	}
 	runningNodes.add(n)
 	var log dragonboat.ReadonlyLogReader
@@ -285,6 +287,8 @@ type guard struct {
 	tan     *tanLog
 	replica uint64
 	fail    func(error)
+	// applied counts the bytes of entries.
+	applied *atomic.Int64
 }
 
 // Open opens the state machine.
@@ -338,6 +342,9 @@ func holdsState(snapshot pb.Snapshot) bool {
 
 // Update applies entries.
 func (g *guard) Update(entries []sm.Entry) ([]sm.Entry, error) {
+	for i := range entries {
+		g.applied.Add(int64(len(entries[i].Cmd)))
+	}
 	done, err := g.IOnDiskStateMachine.Update(entries)
 	if err != nil {
 		g.fail(err)
