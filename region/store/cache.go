@@ -6,6 +6,8 @@ import (
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
+
+	"supercluster/region/record"
 )
 
 // cacheShards is the number of shards, each with its own lock. It must be a power of two.
@@ -91,6 +93,18 @@ func (c *versionCache) put(h *latestRow) {
 	s.mu.Lock()
 	s.put(hash, h, c.limit)
 	s.mu.Unlock()
+}
+
+// write stores a version row that was just written. Instances and intentions are read from the view, and many are never
+// written again, so they enter the cache only when they are looked up.
+func (c *versionCache) write(key, value []byte) {
+	const kindAt = 1 + 3*4 // after the space, the shard, the tenant and the namespace
+	if kind := record.Kind(binary.BigEndian.Uint16(key[kindAt:])); kind == record.KindInstance || kind == record.KindIntention {
+		if c.get(key[:len(key)-8]) == nil {
+			return
+		}
+	}
+	c.put(newLatestRow(key, value))
 }
 
 // fill stores a row that was read from the view with this sequence, unless a newer view is about to be published.

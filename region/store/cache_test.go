@@ -135,3 +135,19 @@ func TestCache_ConcurrentUse(t *testing.T) {
 		}
 	}
 }
+
+func TestVersionCache_TakesInstancesOnlyAfterALookup(t *testing.T) {
+	c := newVersionCache(1 << 20)
+	instance, config := record.Key{Kind: record.KindInstance, Name: "web/a"}, record.Key{Kind: record.KindConfig, Name: "a"}
+	cached := func(k record.Key) *latestRow { return c.get(record.AppendVersionPrefix(nil, k)) }
+	c.write(record.AppendVersionKey(nil, instance, 1), nil)
+	c.write(record.AppendVersionKey(nil, config, 1), nil)
+	if cached(instance) != nil || cached(config) == nil {
+		t.Errorf("the cache has the new instance %v and the new config entry %v, want only the latter", cached(instance), cached(config))
+	}
+	c.put(newLatestRow(record.AppendVersionKey(nil, instance, 1), nil))
+	c.write(record.AppendVersionKey(nil, instance, 2), nil)
+	if row := cached(instance); row == nil || row.revision != 2 {
+		t.Errorf("after a lookup and a write, the cache has %v, want revision 2", row)
+	}
+}

@@ -286,7 +286,7 @@ func (o *overlay) writeThrough(sequence uint64) {
 	}
 	for _, i := range o.latest {
 		if i > 0 {
-			o.cache.put(newLatestRow(o.writes[i-1].key, o.writes[i-1].value))
+			o.cache.write(o.writes[i-1].key, o.writes[i-1].value)
 		}
 	}
 	for i := range o.writes {
