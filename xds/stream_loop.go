@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/stack"
 	"supercluster/internal/global/outdated"
 	"supercluster/registry/access"
 	"supercluster/xds/resources"
@@ -240,6 +241,7 @@ func (st *stream) check(now time.Time) {
 
 // receive processes requests until the stream ends.
 func (st *stream) receive() {
+	stack.Reserve()
 	for {
 		err := st.receiveOne()
 		if err != nil {

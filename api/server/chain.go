@@ -21,6 +21,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/stack"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )
@@ -351,6 +352,7 @@ func (s *Server) recovered(c *call, p any) error {
 
 // serveStream serves a stream. Its deadline is that of each single send.
 func (s *Server) serveStream(r *row, stream grpc.ServerStream, h *httpCall, handler func(grpc.ServerStream) error) error {
+	stack.Reserve()
 	c, version := newCall(r, h), s.openStreams.Version()
 	return s.chain(stream.Context(), c, func(bool) {}, func(ctx context.Context) error {
 		if err := s.auditStream(ctx, c); err != nil {
