@@ -12,14 +12,11 @@ import (
 const validatedPackage = "supercluster.v1"
 
 // validate checks a request against the rules in its proto file and names the first field that breaks one.
-//
-// The rules of a message are compiled when it is first validated. Those of all requests take 10 MiB,
-// and most servers receive only a few types.
 func (s *Server) validate(msg proto.Message) error {
 	if sound(msg) {
 		return nil
 	}
-	if msg.ProtoReflect().Descriptor().ParentFile().Package() != validatedPackage {
+	if msg.ProtoReflect().Descriptor().ParentFile().Package() != validatedPackage || keepsRules(msg.ProtoReflect()) {
 		return nil
 	}
 	err := protovalidate.Validate(msg, protovalidate.WithFailFast())

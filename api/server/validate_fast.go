@@ -32,8 +32,6 @@ func sound(msg proto.Message) bool {
 	switch m := msg.(type) {
 	case *pb.GetConfigRequest:
 		return atMost(m.Tenant, maxLabel) && atMost(m.Namespace, maxLabel) && m.Name != "" && atMost(m.Name, maxEntryName) && soundRead(m.Read)
-	case *pb.GetStatusRequest: // often the only native call to a server, which then need not load the validator
-		return true
 	case *pb.LookupRequest:
 		return m.Service != "" && len(m.Tag) <= maxTag && soundRead(m.Read) &&
 			max(len(m.Tenant), len(m.Namespace), len(m.Service), len(m.Port), len(m.Zone), len(m.Region)) <= maxLabel

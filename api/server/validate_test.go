@@ -3,13 +3,16 @@
 package server
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"testing"
 
+	"buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	"buf.build/go/protovalidate"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -97,7 +100,6 @@ func TestValidate_RulesEvaluate(t *testing.T) {
 // Each field in turn gets values around every limit, including fields and rules that are added later.
 func TestSound_AcceptsNothingThatBreaksARule(t *testing.T) {
 	for _, msg := range []proto.Message{
-		&pb.GetStatusRequest{},
 		&pb.LookupRequest{Service: "web"},
 		&pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "web", Address: "10.0.0.1", Checks: []*pb.Check{{Type: pb.CheckType_CHECK_TYPE_TCP}}}},
 	} {
@@ -113,6 +115,74 @@ func TestSound_AcceptsNothingThatBreaksARule(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Each field of these requests in turn gets values around every limit.
+func TestKeepsRules_AcceptsNothingThatBreaksARule(t *testing.T) {
+	instance := &pb.Instance{Service: "web", Address: "10.0.0.1", Checks: []*pb.Check{{Type: pb.CheckType_CHECK_TYPE_TCP}}}
+	intention := &pb.Intention{Name: "a", Source: "web", Destination: "db", Action: pb.IntentionAction_INTENTION_ACTION_ALLOW}
+	for _, msg := range []proto.Message{
+		&pb.GetStatusRequest{},
+		&pb.HeartbeatRequest{Targets: []*pb.HeartbeatTarget{{Service: "web", Instance: "a", Check: "alive"}}},
+		&pb.ListInstancesRequest{Service: "web"},
+		&pb.RegisterInstanceRequest{Instance: instance},
+		&pb.CreateTokenRequest{Name: "web"},
+		&pb.Binding{Name: "web", Services: []string{"web"}, Subjects: []*pb.Subject{{Type: &pb.Subject_Token{Token: "web"}}}},
+		intention,
+	} {
+		if !keepsRules(msg.ProtoReflect()) {
+			t.Fatalf("an ordinary request needs the validator: %v", msg)
+		}
+		varyFields(msg.ProtoReflect(), func() { checkKeepsRules(t, msg) })
+	}
+}
+
+func checkKeepsRules(t *testing.T, msg proto.Message) {
+	t.Helper()
+	if keepsRules(msg.ProtoReflect()) {
+		if err := protovalidate.Validate(msg); err != nil {
+			t.Fatalf("a %T that breaks a rule is accepted: %v", msg, err)
+		}
+	}
+}
+
+// Every rule of the API is compared on its own, so that another broken one cannot hide it.
+func TestKeepsRules_EveryField(t *testing.T) {
+	protoregistry.GlobalTypes.RangeMessages(func(typ protoreflect.MessageType) bool {
+		d := typ.Descriptor()
+		if d.ParentFile().Package() != validatedPackage {
+			return true
+		}
+		checkKeepsRules(t, typ.New().Interface())
+		for i := range d.Fields().Len() {
+			f, m := d.Fields().Get(i), typ.New()
+			rules, _ := proto.GetExtension(f.Options(), validate.E_Field).(*validate.FieldRules)
+			check := func() {
+				if rules == nil || !keepsAll(valueRules(f, rules), m.Get(f)) {
+					return
+				}
+				var broken *protovalidate.ValidationError
+				if errors.As(protovalidate.Validate(m.Interface()), &broken) {
+					for _, v := range broken.Violations {
+						if v.FieldDescriptor == f && v.Proto.GetRuleId() != "required" {
+							t.Fatalf("%s is accepted, but: %v", f.FullName(), v)
+						}
+					}
+				}
+			}
+			switch {
+			case f.IsMap() || f.Message() != nil:
+			case f.IsList():
+				varyList(m.Mutable(f).List(), f, check)
+			default:
+				for _, v := range edgeValues(f) {
+					m.Set(f, v)
+					check()
+				}
+			}
+		}
+		return true
+	})
 }
 
 func varyFields(m protoreflect.Message, check func()) {
