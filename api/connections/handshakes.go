@@ -1,38 +1,63 @@
 package connections
 
 import (
+	"bytes"
 	"net"
 	"os"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc/credentials"
+
+	"supercluster/internal/base/stack"
+	"supercluster/xds/resources"
 )
 
 // handshakes bounds the TLS handshakes that compute at the same time. Thousands of runnable goroutines would delay Raft and
 // every other call by seconds. A handshake has a turn only between a read and its next read or write, so a slow client never
 // holds one.
 //
-// Handshakes that have begun go first. Of the others the newest goes first, since under overload the clients of the oldest
-// have given up.
+// Proxies and other clients wait in separate lines, which alternate, so writes and heartbeats do not wait for a whole fleet.
+// In each line, handshakes that have begun go first. Of the others the newest goes first, since under overload the clients of the
+// oldest have given up.
 type handshakes struct {
-	mu           sync.Mutex
-	free         int
-	begun, fresh []*pacedConn // waiting, oldest first
+	mu   sync.Mutex
+	free int
+	// lines has those of API clients, and then those of proxies. next is the one that gets the next turn, unless it is empty.
+	lines [2]line
+	next  int
+}
+
+// line has the connections that wait, oldest first.
+type line struct{ begun, fresh []*pacedConn }
+
+// pop removes and returns the next connection, or nil.
+func (l *line) pop() (c *pacedConn) {
+	switch last := len(l.fresh) - 1; {
+	case len(l.begun) > 0:
+		c, l.begun[0], l.begun = l.begun[0], nil, l.begun[1:]
+	case last >= 0:
+		c, l.fresh[last], l.fresh = l.fresh[last], nil, l.fresh[:last]
+	}
+	return c
 }
 
 // take waits for a turn. It returns false if the connection was dropped instead.
 func (h *handshakes) take(c *pacedConn) bool {
 	h.mu.Lock()
+	l := &h.lines[0]
+	if c.proxy {
+		l = &h.lines[1]
+	}
 	switch {
 	case h.free > 0:
 		h.free--
 		h.mu.Unlock()
 		return true
 	case c.answered:
-		h.begun = append(h.begun, c)
+		l.begun = append(l.begun, c)
 	default:
-		h.fresh = append(h.fresh, c)
+		l.fresh = append(l.fresh, c)
 	}
 	h.mu.Unlock()
 	return <-c.turn
@@ -41,27 +66,30 @@ func (h *handshakes) take(c *pacedConn) bool {
 func (h *handshakes) release() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch last := len(h.fresh) - 1; {
-	case len(h.begun) > 0:
-		h.begun[0].turn <- true
-		h.begun[0], h.begun = nil, h.begun[1:]
-	case last >= 0:
-		h.fresh[last].turn <- true
-		h.fresh[last], h.fresh = nil, h.fresh[:last]
-	default:
-		h.free++
+	for range h.lines {
+		c := h.lines[h.next].pop()
+		h.next = 1 - h.next
+		if c != nil {
+			c.turn <- true
+			return
+		}
 	}
+	h.free++
 }
 
-// dropOldest closes the connection that has waited longest to begin, and reports whether there was one.
+// dropOldest closes the connection that has waited longest to begin in the longer line, and reports whether there was one.
 func (h *handshakes) dropOldest() bool {
 	h.mu.Lock()
-	if len(h.fresh) == 0 {
+	l := &h.lines[1]
+	if len(h.lines[0].fresh) > len(l.fresh) {
+		l = &h.lines[0]
+	}
+	if len(l.fresh) == 0 {
 		h.mu.Unlock()
 		return false
 	}
-	c := h.fresh[0]
-	h.fresh[0], h.fresh = nil, h.fresh[1:]
+	c := l.fresh[0]
+	l.fresh[0], l.fresh = nil, l.fresh[1:]
 	h.mu.Unlock()
 	_ = c.Close()
 	c.turn <- false
@@ -74,6 +102,8 @@ type pacedConn struct {
 	handshakes              *handshakes
 	turn                    chan bool
 	hasTurn, answered, done bool
+	// proxy is set if its ClientHello has the ALPN protocol of proxies. A client that lies only chooses its line.
+	proxy bool
 	// deadline is that of the handshake. Time spent waiting for a turn does not count, once the server has begun.
 	deadline time.Time
 }
@@ -87,6 +117,7 @@ func (c *pacedConn) Read(p []byte) (int, error) {
 	if err != nil {
 		return n, err
 	}
+	c.proxy = c.proxy || !c.answered && bytes.Contains(p[:n], []byte(resources.ProxyALPN))
 	began := time.Now()
 	if c.hasTurn = c.handshakes.take(c); !c.hasTurn {
 		return 0, net.ErrClosed
@@ -126,6 +157,7 @@ type pacedCredentials struct {
 }
 
 func (p *pacedCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	stack.Reserve()
 	c := &pacedConn{Conn: raw, handshakes: p.handshakes, turn: make(chan bool, 1), deadline: time.Now().Add(p.timeout)}
 	defer func() {
 		c.yield()

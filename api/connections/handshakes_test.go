@@ -10,12 +10,14 @@ import (
 	"os"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/credentials"
 
 	"supercluster/internal/testutil/bubble"
+	"supercluster/xds/resources"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -112,4 +114,32 @@ func TestConn_ClosesAfterAWriteTimesOut(t *testing.T) {
 	if _, err := client.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("the client read %v, want EOF", err)
 	}
+}
+
+func TestHandshakes_AnAPIClientDoesNotWaitForAFleet(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var h handshakes
+		var waiting sync.WaitGroup
+		defer waiting.Wait()
+		turns := make(chan bool, 11)
+		for n := range cap(turns) { // the oldest, which would be the last, is not a proxy
+			client, server := net.Pipe()
+			c := &pacedConn{Conn: server, handshakes: &h, turn: make(chan bool, 1), deadline: time.Now().Add(time.Minute)}
+			hello := "h2"
+			if n > 0 {
+				hello += resources.ProxyALPN
+			}
+			waiting.Go(func() { _, _ = io.WriteString(client, hello) })
+			waiting.Go(func() {
+				_, _ = c.Read(make([]byte, 64))
+				turns <- n > 0
+				c.yield()
+			})
+			synctest.Wait()
+		}
+		h.release()
+		if first, second := <-turns, <-turns; first && second {
+			t.Error("the first two turns went to proxies")
+		}
+	})
 }
