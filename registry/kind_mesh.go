@@ -1,12 +1,14 @@
 package registry
 
 import (
+	"encoding/binary"
 	"iter"
 	"math"
 	"slices"
-	"strings"
+	"unicode/utf8"
 	"unique"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -39,27 +41,56 @@ func (i *IntentionView) target() TargetKey {
 type packedIntention struct {
 	namespace unique.Handle[NamespaceKey]
 	origin    *record.Origin
-	// text is the key in contents.targets, which ends with the destination, a NUL and the name, followed by the source.
-	text                            string
-	destinationAt, nameAt, sourceAt uint8
-	action                          pb.IntentionAction
+	// text is the key in contents.policies, which ends with the name, followed by the destination and the source.
+	text                    string
+	destinationAt, sourceAt uint8
+	// stub is set if it only stands for an IntentionView in contents.intentions.
+	stub   bool
+	action pb.IntentionAction
 	Meta
 }
 
-// packIntention returns the packed form of an intention, unless that would lose something.
-func packIntention(r *RecordView[*pb.Intention], in NamespaceKey) policyView {
-	m, whole := r.Message, &IntentionView{*r}
-	target := whole.target()
-	key := targetIndex(record.KindIntention, target, m.GetName())
-	if target.Kind != pb.TargetKind_TARGET_KIND_SERVICE || len(key) > math.MaxUint8 || len(m.GetHttp()) > 0 || m.GetDescription() != "" ||
-		m.GetConsul() != nil || m.GetMeta() != nil || m.GetOrigin() != nil || len(m.ProtoReflect().GetUnknown()) > 0 {
-		return whole
+// nameAt is where the name begins in a result of policyIndex.
+const nameAt = 2
+
+// packIntention returns the packed form of a stored intention, or nil if that would lose something.
+func packIntention(r *record.Record, in NamespaceKey) *packedIntention {
+	const fieldSource, fieldDestination, fieldAction = 4, 5, 6
+	var texts [fieldDestination + 1][]byte // the first three are replaced by the record's key
+	var action uint64
+	for b := r.Value; len(b) > 0; {
+		field, kind, n := protowire.ConsumeTag(b)
+		switch b = b[max(n, 0):]; {
+		case n > 0 && kind == protowire.VarintType && field == fieldAction:
+			action, n = protowire.ConsumeVarint(b)
+		case n > 0 && kind == protowire.BytesType && field <= fieldDestination:
+			texts[field], n = protowire.ConsumeBytes(b)
+			if !utf8.Valid(texts[field]) {
+				return nil
+			}
+		default:
+			return nil
+		}
+		if n < 0 {
+			return nil
+		}
+		b = b[n:]
 	}
-	nameAt := len(key) - len(m.GetName())
-	return &packedIntention{
-		namespace: unique.Make(in), origin: r.Origin, text: key + m.GetSource(), action: m.GetAction(), Meta: r.Meta,
-		destinationAt: uint8(nameAt - 1 - len(target.Name)), nameAt: uint8(nameAt), sourceAt: uint8(len(key)),
+	destinationAt := nameAt + len(r.Key.Name)
+	sourceAt := destinationAt + len(texts[fieldDestination])
+	if sourceAt > math.MaxUint8 || sourceAt == destinationAt || !storable(r.Key.Name) {
+		return nil
 	}
+	text := append(binary.BigEndian.AppendUint16(make([]byte, 0, 256), uint16(record.KindIntention)), r.Key.Name...)
+	i := &packedIntention{
+		namespace: unique.Make(in), origin: originOf(r), action: pb.IntentionAction(action), Meta: metaOf(r),
+		text:          string(append(append(text, texts[fieldDestination]...), texts[fieldSource]...)),
+		destinationAt: uint8(destinationAt), sourceAt: uint8(sourceAt),
+	}
+	if !valid.IsLabel(i.text[destinationAt:sourceAt]) {
+		return nil
+	}
+	return i
 }
 
 // unpacked returns a policy as readers of the view get it.
@@ -73,8 +104,8 @@ func unpacked(p policyView) policyView {
 func (i *packedIntention) message() placedMessage {
 	in := i.namespace.Value()
 	return &pb.Intention{
-		Tenant: in.Tenant, Namespace: in.Namespace, Name: i.text[i.nameAt:i.sourceAt],
-		Source: i.text[i.sourceAt:], Destination: i.target().Name, Action: i.action,
+		Tenant: in.Tenant, Namespace: in.Namespace, Name: i.text[nameAt:i.destinationAt],
+		Source: i.text[i.sourceAt:], Destination: i.text[i.destinationAt:i.sourceAt], Action: i.action,
 	}
 }
 
@@ -85,10 +116,8 @@ func (i *packedIntention) in(key NamespaceKey) policyView {
 }
 
 func (i *packedIntention) target() TargetKey {
-	return i.namespace.Value().Target(pb.TargetKind_TARGET_KIND_SERVICE, i.text[i.destinationAt:i.nameAt-1])
+	return i.namespace.Value().Target(pb.TargetKind_TARGET_KIND_SERVICE, i.text[i.destinationAt:i.sourceAt])
 }
-
-func (i *packedIntention) targetIndex() string { return i.text[:i.sourceAt] }
 
 // IntentionNamed finds an intention by its name.
 func IntentionNamed(v *View, in NamespaceKey, name string) (*IntentionView, bool) {
@@ -108,20 +137,26 @@ func (v *View) Intentions(in NamespaceKey) iter.Seq[*IntentionView] {
 func (v *View) IntentionsTo(k ServiceKey) iter.Seq[*IntentionView] {
 	return func(yield func(*IntentionView) bool) {
 		s, more := v.contents(k.Tenant, k.Namespace)
-		for _, target := range [...]TargetKey{k.In().Target(pb.TargetKind_TARGET_KIND_SERVICE, k.Name), k.In().Target(pb.TargetKind_TARGET_KIND_NAMESPACE, "")} {
+		for _, destination := range [...]string{k.Name, ""} {
 			if !more {
 				return
 			}
-			prefix := targetIndex(record.KindIntention, target, "")
-			tree.Of(s.targets).Ascend(prefix, func(at string, _ struct{}) bool {
-				name, of := strings.CutPrefix(at, prefix)
-				if !of {
+			if len(destination) > math.MaxUint8 {
+				continue
+			}
+			tree.Items(s.intentions).Ascend(stubOf(destination, ""), func(i *packedIntention) bool {
+				to, key := i.parts()
+				if to != destination {
 					return false
 				}
-				p, ok := tree.Of(s.policies).Get(policyIndex(record.KindIntention, name))
-				more = !ok || yield(unpacked(p).(*IntentionView))
+				var p policyView = i
+				if i.stub {
+					p, _ = tree.Of(s.policies).Get(key)
+				}
+				more = yield(unpacked(p).(*IntentionView))
 				return more
 			})
+			more = more && destination != ""
 		}
 	}
 }
@@ -130,10 +165,20 @@ func intentionKind() Kind {
 	row := placedKind[*pb.Intention]{
 		kind: record.KindIntention, event: pb.Kind_KIND_INTENTION, words: Words{"intention", "intention", "intentions", nil},
 		normal: policy.NormalizeIntention, fits: fitsDestination,
-		view: packIntention,
+		view: func(r *RecordView[*pb.Intention], _ NamespaceKey) policyView { return &IntentionView{*r} },
 		// Without a source and an action, it denies every call.
 		salvage: func(part *pb.Intention) *pb.Intention { return &pb.Intention{Destination: part.GetDestination()} },
 	}.row()
+	takeWhole := row.View.set
+	row.View.set = func(s *step, r *record.Record) bool {
+		p := s.contentsOf(&r.Key)
+		i := packIntention(r, p.key)
+		if i == nil {
+			return takeWhole(s, r)
+		}
+		s.setPolicy(p, &r.Key, i.text[:i.destinationAt], i)
+		return true
+	}
 	row.Inbound = &Inbound{intentionPolicies, func(m proto.Message) string { return m.(*pb.Intention).GetDestination() }, true}
 	return row
 }

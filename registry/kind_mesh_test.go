@@ -48,21 +48,28 @@ func TestIntention_PackingLosesNothing(t *testing.T) {
 	plain := func() *pb.Intention {
 		return &pb.Intention{Tenant: in.Tenant, Namespace: in.Namespace, Name: "a", Source: "web", Destination: "db", Action: 99}
 	}
-	check := func(m *pb.Intention) policyView {
+	check := func(m *pb.Intention) *packedIntention {
 		t.Helper()
-		r := RecordView[*pb.Intention]{m, &record.Origin{}, Meta{1, 2, 3}, 0}
-		p := packIntention(&r, in)
+		value, err := proto.Marshal(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := &record.Record{Key: record.Key{Name: m.GetName()}, Value: value, CreateRevision: 1, ModifyRevision: 2, Version: 3}
+		p := packIntention(r, in)
+		if p == nil {
+			return nil
+		}
 		got := unpacked(p).(*IntentionView)
-		if !proto.Equal(got.Message, m) || got.Origin != r.Origin || got.Meta != r.Meta || p.(targeted).target() != got.target() {
+		if !proto.Equal(got.Message, m) || got.Meta != (Meta{1, 2, 3}) || p.target() != got.target() {
 			t.Errorf("%v became %+v", m, got)
 		}
 		return p
 	}
-	if p, ok := check(plain()).(*packedIntention); !ok || p.targetIndex() != targetIndex(record.KindIntention, p.target(), "a") {
+	if p := check(plain()); p == nil || p.text[:p.destinationAt] != policyIndex(record.KindIntention, "a") {
 		t.Errorf("a plain intention became %+v", p)
 	}
 	long, unreadable, later := plain(), plain(), plain()
-	long.Name, unreadable.Destination = strings.Repeat("n", 250), "db/*"
+	long.Name, unreadable.Destination = strings.Repeat("n", 253), "db/*"
 	later.ProtoReflect().SetUnknown([]byte{0xf8, 0x07, 1})
 	check(long)
 	check(unreadable)

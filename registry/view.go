@@ -70,6 +70,8 @@ type contents struct {
 	policies *tree.Map[string, policyView]
 	// targets finds traffic policies by what they are for.
 	targets *tree.Map[string, struct{}]
+	// intentions finds those in policies by their destination, which is empty if it cannot be read.
+	intentions *tree.Set[*packedIntention]
 	// targetKinds has the kindBit of each kind that is or was in targets. It saves the search for all others.
 	targetKinds uint64
 	// summaries are what other regions say that they have of a service, by its name, then by alias.
@@ -122,7 +124,11 @@ type Builder struct {
 }
 
 // NewBuilder starts with an empty view.
-func NewBuilder(region string) *Builder { return &Builder{step: begin(Empty(region))} }
+func NewBuilder(region string) *Builder {
+	s := begin(Empty(region))
+	s.building = true
+	return &Builder{step: s}
+}
 
 // Add takes a live record in; one of a kind that the view does not show is left out.
 func (b *Builder) Add(r record.Record) {
@@ -134,6 +140,9 @@ func (b *Builder) Add(r record.Record) {
 
 // View gives the view at a position. The Builder must not be used afterwards.
 func (b *Builder) View(at record.Positions) *View {
+	for _, p := range b.step.order {
+		p.indexIntentions()
+	}
 	v, _ := b.step.finish()
 	v.at = at
 	return v

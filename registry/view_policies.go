@@ -62,10 +62,15 @@ func takePolicy(s *step, r *record.Record, decode func(*record.Record, Namespace
 	if !ok {
 		return false
 	}
-	p.ownPolicies()
-	old, _ := tree.Of(p.policies).Set(policyIndex(r.Key.Kind, r.Key.Name), v)
-	s.retarget(p, &r.Key, old, v)
+	s.setPolicy(p, &r.Key, policyIndex(r.Key.Kind, r.Key.Name), v)
 	return true
+}
+
+// setPolicy stores a policy under its policyIndex.
+func (s *step) setPolicy(p *contentsStep, k *record.Key, at string, v policyView) {
+	p.ownPolicies()
+	old, _ := tree.Of(p.policies).Set(at, v)
+	s.retarget(p, k, old, v)
 }
 
 // TargetOf returns the key of what a traffic policy is for.
@@ -78,16 +83,16 @@ type targeted interface{ target() TargetKey }
 
 // retarget keeps the index of what policies are for, and notes what changed.
 func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
+	if k.Kind == record.KindIntention {
+		s.reindexIntention(p, old, now)
+		return
+	}
 	if t, ok := old.(targeted); ok {
 		tree.Of(p.targets).Delete(targetIndex(k.Kind, t.target(), k.Name))
 		s.changes.target(t.target())
 	}
 	if t, ok := now.(targeted); ok {
-		if i, isPacked := now.(*packedIntention); isPacked {
-			tree.Of(p.targets).Set(i.targetIndex(), struct{}{})
-		} else {
-			tree.Of(p.targets).Set(targetIndex(k.Kind, t.target(), k.Name), struct{}{})
-		}
+		tree.Of(p.targets).Set(targetIndex(k.Kind, t.target(), k.Name), struct{}{})
 		p.targetKinds |= kindBit(k.Kind)
 		s.changes.target(t.target())
 	}

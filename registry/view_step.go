@@ -12,6 +12,9 @@ import (
 // step builds the next view. It copies what it writes, once, and shares the rest with the view before; a service
 // that many commits touch is copied once for all of them.
 type step struct {
+	// building is set for the step of a Builder, whose changes nobody reads.
+	building bool
+
 	next         *View
 	contentsByID map[uint64]*contentsStep
 	order        []*contentsStep // as they were touched

@@ -32,6 +32,7 @@ func (p *contentsStep) ownOrphans() {
 func (p *contentsStep) ownPolicies() {
 	if !p.ownsPolicies {
 		p.policies, p.targets, p.ownsPolicies = tree.Fork(p.policies), tree.Fork(p.targets), true
+		p.intentions = tree.ForkSet(p.intentions)
 	}
 }
 
@@ -56,6 +57,7 @@ func (s *step) contents(id namespaceIDs) *contentsStep {
 		c.orphans = &tree.Map[string, *InstanceView]{}
 		c.policies = &tree.Map[string, policyView]{}
 		c.targets = &tree.Map[string, struct{}]{}
+		c.intentions = tree.NewSet(byDestination)
 		c.summaries = &tree.Map[string, []*SummaryView]{}
 		c.index = index{&tree.Map[string, struct{}]{}}
 	}
@@ -238,7 +240,11 @@ func (p *contentsStep) rekey(key NamespaceKey) {
 	p.ownPolicies()
 	for _, at := range tree.Of(p.policies).Keys() {
 		old, _ := tree.Of(p.policies).Get(at)
-		tree.Of(p.policies).Set(at, old.in(key))
+		now := old.in(key)
+		tree.Of(p.policies).Set(at, now)
+		if i, ok := now.(*packedIntention); ok {
+			tree.Items(p.intentions).Set(i)
+		}
 	}
 }
 

@@ -63,8 +63,6 @@ func (q *Query) matchesTag(i *registry.InstanceView) bool {
 // is always excluded, unless it is a Unix socket.
 type Endpoint struct {
 	Instance string
-	// Scope is the alias of its region in this store; with Instance it names the instance.
-	Scope uint32
 	// Revision is that of its region at which the instance or its health last changed.
 	Revision uint64
 	// Incarnation is the one of that region which Revision is of; 0 where that is not known.
@@ -76,20 +74,22 @@ type Endpoint struct {
 	// Failing lists the IP addresses of Host that fail a check, separated by commas.
 	Failing string
 	// Socket is the path of the instance if that is a Unix socket. Addr is then not valid.
-	Socket   string
-	Weight   uint32
-	Health   pb.Health
+	Socket string
+	Weight uint32
+	Health pb.Health
+	Region string
+	Zone   string
+	// Scope is the alias of its region in this store; with Instance it names the instance.
+	Scope    uint32
 	Draining bool
-	Region   string
-	Zone     string
 	// Mutual is set if the client must connect with its workload certificate.
 	Mutual bool
+	// Rank is above 0 for a backup; see Rank.
+	Rank uint8
 	// SidecarPort is the port of the instance's sidecar, or 0 if it has none.
 	SidecarPort uint16
 	// CheckPort is the number of Query.CheckPort, or 0 if the instance has no such port.
 	CheckPort uint16
-	// Rank is above 0 for a backup; see Rank.
-	Rank uint8
 	// unscaled is set if Weight is scaled; see InstanceWeight.
 	unscaled uint32
 }

@@ -38,3 +38,9 @@ func NewSet[T any](less func(a, b T) bool) *Set[T] {
 
 // Items returns s with its methods.
 func Items[T any](s *Set[T]) *btree.BTreeG[T] { return (*btree.BTreeG[T])(s) }
+
+// ForkSet is Fork for a Set.
+func ForkSet[T any](s *Set[T]) *Set[T] {
+	shallow := *Items(s)
+	return (*Set[T])(shallow.Copy())
+}
