@@ -117,6 +117,20 @@ func DecodeRecord(b []byte) (r Record, rest []byte, err error) {
 	return r, c.b, nil
 }
 
+// SkipRecord returns only the kind of the record at the beginning of b, and the rest.
+func SkipRecord(b []byte) (kind Kind, rest []byte, ok bool) {
+	c := cursor{b: b}
+	for range 3 { // shard, tenant and namespace
+		c.uint64()
+	}
+	kind = Kind(c.uint64())
+	c.uint64() // scope
+	c.bytes()  // name
+	c.uint64() // revision
+	c.bytes()
+	return kind, c.b, !c.bad
+}
+
 func (c *cursor) record() (r Record) {
 	r.Key = c.compactKey()
 	r.ModifyRevision = c.uint64()

@@ -134,6 +134,8 @@ type contents struct {
 type filter struct {
 	record  func(*record.Record) bool
 	service registry.ServiceKey // whose load is kept
+	// kind, unless it is 0, is that of all records that it keeps. The others are not decoded.
+	kind record.Kind
 }
 
 // readFrames reads up to the first frame that is incomplete, damaged or unknown, or until ctx ends.
@@ -184,6 +186,10 @@ func (c *change) decodeRecords(b []byte, keep filter) bool {
 	author, b, ok := cutBytes(b)
 	var r record.Record
 	for len(b) > 0 {
+		if kind, rest, ok := record.SkipRecord(b); ok && keep.kind != 0 && kind != keep.kind {
+			b = rest
+			continue
+		}
 		var err error
 		if r, b, err = record.DecodeRecord(b); err != nil {
 			return false

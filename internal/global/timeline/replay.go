@@ -36,7 +36,7 @@ func subjectOf(v *registry.View, k registry.ServiceKey) (subject, error) {
 	return s, err
 }
 
-func (s *subject) filter() filter { return filter{s.needs, s.Service} }
+func (s *subject) filter() filter { return filter{record: s.needs, service: s.Service} }
 
 func (s *subject) needs(r *record.Record) bool {
 	k := &r.Key

@@ -236,7 +236,7 @@ func isPeer(r *record.Record) bool {
 // corrected clock would claim a period that it has not seen.
 func (r *Recorder) lastOverlaps(ctx context.Context) bool {
 	n := len(r.segments)
-	return n > 1 && r.read(ctx, r.segments[n-2], filter{record: isPeer}).until > r.segments[n-1].start
+	return n > 1 && r.read(ctx, r.segments[n-2], filter{record: isPeer, kind: record.KindRegion}).until > r.segments[n-1].start
 }
 
 // catchUp reopens an interrupted segment, and returns what it lacks according to the store's history. It returns
@@ -245,7 +245,7 @@ func (r *Recorder) catchUp(ctx context.Context, s *segment, now int64, to record
 	hasPeer := func(c change) bool {
 		return slices.ContainsFunc(c.events, func(e record.Event) bool { return isPeer(&e.Record) })
 	}
-	c := r.read(ctx, s, filter{record: isPeer})
+	c := r.read(ctx, s, filter{record: isPeer, kind: record.KindRegion})
 	if ctx.Err() != nil || c.until == 0 || c.until > now || !to.Covers(c.at) || slices.ContainsFunc(c.changes, hasPeer) {
 		return nil, nil
 	}
