@@ -92,20 +92,27 @@ func (p packed) cut(t *tally) packed {
 	return p[p[0]:]
 }
 
-// history has the intervals in which an edge had calls, at each resolution.
+// coarsest is the index of the last resolution.
+const coarsest = len(resolutions) - 1
+
+// history has the intervals in which an edge had calls, at each resolution. To save memory, the coarsest has no newest interval
+// of its own: it takes in those of the resolution before when they end.
 type history struct {
 	last   time.Time
-	newest [len(resolutions)]interval
+	newest [coarsest]interval
 	older  [len(resolutions)]packed // oldest first
 }
 
 func (h *history) add(t *tally, now time.Time) {
-	for i, r := range resolutions {
+	for i, r := range resolutions[:coarsest] {
 		// If the clock has been set back, the calls go into the newest interval.
 		switch newest, number := &h.newest[i], r.numberAt(now); {
 		case h.last.IsZero():
 			newest.number = number
 		case newest.number < number:
+			if i == coarsest-1 {
+				h.fold(now)
+			}
 			first := r.numberAt(now.Add(-r.span))
 			older := append(h.older[i][:0], h.older[i].from(first)...)
 			if newest.number >= first {
@@ -116,6 +123,29 @@ func (h *history) add(t *tally, now time.Time) {
 		h.newest[i].add(t)
 	}
 	h.last = now
+}
+
+// unfolded returns the calls that the coarsest resolution has not taken in yet.
+func (h *history) unfolded() interval {
+	in := h.newest[coarsest-1]
+	in.number /= int32(resolutions[coarsest].step / resolutions[coarsest-1].step)
+	return in
+}
+
+// fold adds those calls to the coarsest resolution.
+func (h *history) fold(now time.Time) {
+	in, first := h.unfolded(), resolutions[coarsest].numberAt(now.Add(-MaxWindow))
+	older := append(h.older[coarsest][:0], h.older[coarsest].from(first)...)
+	if same := older.from(in.number); len(same) > 0 {
+		var before tally
+		same.cut(&before)
+		in.add(&before)
+		older = older[:len(older)-len(same)]
+	}
+	if in.number >= first {
+		older = older.append(&in)
+	}
+	h.older[coarsest] = older
 }
 
 // period is a window that has been extended to whole intervals.
@@ -140,7 +170,11 @@ func (h *history) sum(p period) (sum tally) {
 		rest = rest.cut(&t)
 		sum.add(&t)
 	}
-	if newest := &h.newest[p.resolution]; newest.number >= p.first {
+	newest := h.unfolded()
+	if p.resolution < coarsest {
+		newest = h.newest[p.resolution]
+	}
+	if newest.number >= p.first {
 		sum.add(&newest.tally)
 	}
 	return sum

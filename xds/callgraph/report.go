@@ -170,10 +170,10 @@ func (r *Reporter) record(stats []envoystats.Stat, period time.Duration, now tim
 
 func (r *Reporter) appendLines(lines []logLine, l *link, f *finding, now time.Time) []logLine {
 	for i, n := range [...]uint64{f.denied, max(f.audited, uint64(f.openAudited))} {
-		if n == 0 || now.Sub(l.edge.logged[i]) < logEvery || !r.store.lines.AllowN(now, 1) {
+		if n == 0 || now.Sub(time.Unix(0, l.edge.logged[i])) < logEvery || !r.store.lines.AllowN(now, 1) {
 			continue
 		}
-		l.edge.logged[i] = now
+		l.edge.logged[i] = now.UnixNano()
 		k := r.keyOf(l)
 		lines = append(lines, logLine{[...]string{"mesh: a sidecar denied calls", "mesh: audit: a deny would block calls"}[i], []any{
 			"caller", cmp.Or(k.caller, "(no certificate)"), "tenant", r.identity.Tenant, "namespace", k.namespace, "destination", k.destination,

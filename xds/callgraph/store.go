@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unique"
 
 	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/time/rate"
@@ -52,9 +53,9 @@ type edge struct {
 	// report is the number of the last report with this edge, and open the calls that it had in progress.
 	report   uint64
 	open     uint32
-	reporter registry.ServiceKey
-	// logged is the time of the last log line about denied calls, and about audited ones.
-	logged [2]time.Time
+	reporter unique.Handle[registry.ServiceKey]
+	// logged is the time of the last log line about denied calls, and about audited ones, in Unix nanoseconds.
+	logged [2]int64
 }
 
 type tenant struct {
@@ -112,7 +113,7 @@ func (s *Store) edgeOf(reporter registry.ServiceKey, k edgeKey) *edge {
 	if l := s.cfg.Limits; s.size >= l.All || len(t.edges) >= l.PerTenant || s.reported[reporter] >= l.PerService {
 		return nil
 	}
-	e := &edge{reporter: reporter}
+	e := &edge{reporter: unique.Make(reporter)}
 	t.edges[k] = e
 	s.size++
 	s.reported[reporter]++
@@ -134,8 +135,10 @@ func (s *Store) sweep(now time.Time) {
 			delete(t.edges, k)
 			s.size--
 			s.sweeps++
-			if s.reported[e.reporter]--; s.reported[e.reporter] == 0 {
-				delete(s.reported, e.reporter)
+			reporter := e.reporter.Value()
+			s.reported[reporter]--
+			if s.reported[reporter] == 0 {
+				delete(s.reported, reporter)
 			}
 		}
 		if len(t.edges) == 0 && t.dropped.Before(oldest) {
