@@ -28,6 +28,8 @@ const (
 	moveRounds, landRounds = 5, 3
 	// minWave is the size of a wave in a small fleet, and minTries the moves that are tried there without success.
 	minWave, minTries = 4, 8
+	// minArrivals is the growth in one round above which a small fleet counts as loading.
+	minArrivals = 10
 )
 
 // Planner plans the moves of one node. It is not safe for concurrent use.
@@ -39,6 +41,7 @@ type Planner struct {
 	steady int // rounds with these nodes
 	// quietAt is the value of steady at which no node will have been loading for landRounds.
 	quietAt int
+	total   int // streams of the region in the last round
 
 	attempt *attempt // nil while the node has its share
 	// gaveUpAt is the unevenness at which the last attempt failed; 0 if it did not.
@@ -64,10 +67,15 @@ func (p *Planner) GaveUp() bool { return p.gaveUpAt > 0 }
 // Next returns how many streams to end in this round, given the loads of the ready nodes.
 func (p *Planner) Next(loads map[string]Load) int {
 	p.follow(loads)
+	total, loading := 0, false
 	for _, l := range loads {
-		if l.Loading && p.attempt == nil { // a moved client would queue behind those streams, whose arrival changes the shares
-			p.quietAt = p.steady + landRounds
-		}
+		total, loading = total+l.Streams, loading || l.Loading
+	}
+	// Clients that wait for their TLS handshakes are in no queue of streams, but the total shows that they keep arriving.
+	loading = loading || p.steady > 0 && total-p.total > max(minArrivals, total/200)
+	p.total = total
+	if loading && p.attempt == nil { // a moved client would queue behind those streams, whose arrival changes the shares
+		p.quietAt = p.steady + landRounds
 	}
 	own, ready := loads[p.node]
 	if !ready || p.steady < max(settleRounds, p.quietAt) {
@@ -76,10 +84,6 @@ func (p *Planner) Next(loads map[string]Load) int {
 	a := p.attempt
 	if a != nil && a.round < moveRounds+landRounds {
 		return a.step()
-	}
-	total := 0
-	for _, l := range loads {
-		total += l.Streams
 	}
 	if a != nil {
 		total = max(total, a.total)

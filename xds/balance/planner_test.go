@@ -67,3 +67,23 @@ func TestPlanner_WaitsWhileANodeIsLoading(t *testing.T) {
 		t.Error("no stream moves after the others have loaded")
 	}
 }
+
+func TestPlanner_WaitsWhileStreamsKeepArriving(t *testing.T) {
+	p, streams := NewPlanner("a"), 900
+	next := func() int {
+		return p.Next(map[string]Load{"a": {Streams: streams, Limit: 10_000}, "b": {Streams: 100, Limit: 10_000}})
+	}
+	for round := range 5 * settleRounds {
+		streams += 50
+		if n := next(); n != 0 {
+			t.Fatalf("round %d moves %d streams", round, n)
+		}
+	}
+	moved := 0
+	for range landRounds {
+		moved += next()
+	}
+	if moved == 0 {
+		t.Error("no stream moves after the last has arrived")
+	}
+}
