@@ -3,6 +3,7 @@ package xds
 import (
 	"strings"
 	"sync/atomic"
+	"weak"
 
 	"google.golang.org/grpc/mem"
 
@@ -27,8 +28,10 @@ type encoded struct {
 	own        *encoded          // that listener for the clients that do not fall back; see subscription.stays
 	intentions *intention.Policy // see resources.Resource
 	expires    int64             // see resources.Resource
-	// expand is set instead of the bytes of a sidecar's resource that is rarely sent twice, or has most of them in common with others.
+	// expand is set instead of the bytes of a resource that is rarely sent twice, or has most of them in common with others.
 	expand func() *resources.Resource
+	// sent is the last result of expanded. Streams that need it before the next garbage collection share it.
+	sent atomic.Pointer[weak.Pointer[encoded]]
 }
 
 func encodedOf(r *resources.Resource) *encoded {
@@ -47,7 +50,14 @@ func (e *encoded) expanded() *encoded {
 	if e.expand == nil {
 		return e
 	}
-	return encodedOf(e.expand())
+	if sent := e.sent.Load(); sent != nil {
+		if whole := sent.Value(); whole != nil {
+			return whole
+		}
+	}
+	whole := encodedOf(e.expand())
+	e.sent.Store(new(weak.Make(whole)))
+	return whole
 }
 
 // entry is a resource name: what is published under it, and the streams that subscribe to it. It exists as long as it

@@ -18,7 +18,11 @@ func (p *publisher) hosts(b *batch, has func(cluster string) bool, w *resources.
 			sources[n] = newHostSource(w, h)
 		}
 	}
-	batches := sync.Pool{New: func() any { return w.Batch(has) }}
+	batches := sync.Pool{New: func() any {
+		batch := w.Batch(has)
+		batch.Expect(len(names))
+		return batch
+	}}
 	parallel(len(names), minParallelBuilds, func(n int) {
 		if sources[n] != nil {
 			batch := batches.Get().(*resources.HostBatch)

@@ -263,9 +263,11 @@ func sortedKeys[V any](m map[string]V) []string {
 // changes builds the resources that a diff affects.
 func (p *publisher) changes(m *ir.Mesh, ks *kindState, d ir.Diff) batch {
 	var b batch
+	var clusters resources.ClusterBatch
+	clusters.Expect(len(d.Clusters))
 	for _, name := range d.Clusters {
 		if c, ok := m.Cluster(name); ok {
-			p.cluster(&b, ks, m, c)
+			p.cluster(&b, &clusters, ks, m, c)
 			continue
 		}
 		delete(ks.clusters, name)
@@ -320,9 +322,9 @@ func (ks *kindState) sortedGroups() []*group {
 }
 
 // cluster builds a cluster, and for gRPC clients also the listener and the route to it.
-func (p *publisher) cluster(b *batch, ks *kindState, m *ir.Mesh, c ir.Cluster) {
+func (p *publisher) cluster(b *batch, clusters *resources.ClusterBatch, ks *kindState, m *ir.Mesh, c ir.Cluster) {
 	if ks.kind == envoyClients {
-		if p.put(b, resources.Cluster)(resources.EnvoyCluster(c)) {
+		if p.put(b, resources.Cluster)(clusters.EnvoyCluster(c)) {
 			ks.clusters[c.Name] = true
 		}
 		return

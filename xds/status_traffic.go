@@ -62,6 +62,7 @@ func (s *Server) authorizeReports(ctx context.Context, n *corev3.Node) (*client,
 	if d := access.Require(ctx, p, c.discover(in.Namespace)); !d.Allow {
 		return nil, p, fault.New(fault.Denied, "%q is not allowed to report metrics for tenant %q, namespace %q: %s", p.Name, in.Tenant, in.Namespace, d.Reason)
 	}
+	c.scope.uses = nil // only its xDS stream needs them
 	return c, p, nil
 }
 

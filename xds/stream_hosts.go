@@ -199,7 +199,7 @@ func (h *hostForms) routesInside(of *audience, a *acceptance) *encoded {
 	security := uint64(0)
 	for n, host := range set.members {
 		form := h.form(host, a)
-		messages[n], hosts[host.name], security = form.message, form, addSecurity(security, form)
+		messages[n], hosts[host.name], security = form.expanded().message, form, addSecurity(security, form)
 	}
 	routes := of.hosts.RoutesWith(messages)
 	if security != 0 {

@@ -196,7 +196,7 @@ func (w *workingSet) narrow(e *entry, form *encoded) *encoded {
 	if w == nil || w.narrowed[e] == nil {
 		return form
 	}
-	return encodedOf(resources.NarrowHost(e.name, form.message, form.marks, w.narrowed[e]))
+	return encodedOf(resources.NarrowHost(e.name, form.expanded().message, form.marks, w.narrowed[e]))
 }
 
 // takeOver fills the working set of a session that has just moved to another variant. Its subscriptions are

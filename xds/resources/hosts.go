@@ -57,6 +57,9 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 
 // VirtualHost returns the routes of a host.
 func (b *HostBatch) VirtualHost(h ir.Host) (*Resource, error) {
+	if r := b.plainHost(h); r != nil {
+		return r, nil
+	}
 	if b.writer.dialect.Workload {
 		h = h.ForWorkload(b.writer.edge)
 	}

@@ -22,6 +22,7 @@ type HostBatch struct {
 	protection map[*routev3.Route][]string
 	// missing are the features that the shared routes of the current host lack.
 	missing Features
+	plain   shapes[ir.Host]
 }
 
 type sharedKey struct {
