@@ -174,7 +174,8 @@ func (f *fleet) phase(ctx context.Context, name string, run func(context.Context
 }
 
 func (f *fleet) say(format string, args ...any) {
-	fmt.Fprintf(f.opt.Progress, "%s of %d, %4.0f s: %s\n", f.opt.Name, f.opt.Services, time.Since(f.began).Seconds(), fmt.Sprintf(format, args...))
+	text := fmt.Sprintf(format, args...)
+	fmt.Fprintf(f.opt.Progress, "%s of %d, %4.0f s: %s\n", f.opt.Name, f.opt.Services, time.Since(f.began).Seconds(), text)
 }
 
 // await waits until nothing is missing. It gives up if the count stays the same for too long.

@@ -135,7 +135,8 @@ func main() {
 		"etcd: also compare native puts with it; builtin: also compare with its proxy")
 	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; "+
 		"0: 1,000 and 10,000, or 2,000 with -baseline, or 100 with -quick")
-	flag.IntVar(&opt.restarts, "restarts", 0, "fleet: after the first load, only restart all servers this many times; 0: all phases, or 3 with -baseline")
+	flag.IntVar(&opt.restarts, "restarts", 0, "fleet: after the first load, only restart all servers this many times; "+
+		"0: all phases, or 3 with -baseline")
 	flag.BoolVar(&opt.upstreams, "upstreams", false, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")
 	prober := flag.Bool(proberFlag, false, "internal: the process that writes while fleet restarts servers")
 	flag.Parse()

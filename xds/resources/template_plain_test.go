@@ -29,7 +29,7 @@ func TestBatches_CopyWhatTheyWouldBuild(t *testing.T) {
 				t.Fatal(err)
 			}
 			hosts, clusters := w.Batch(has), new(ClusterBatch)
-			names := []string{"db", "db.shop", "db.shop.admin", "db@east", "web", envoyconf.ServerClusterName, "a-much-longer-name-than-any-of-the-placeholders"}
+			names := []string{"db", "db.shop", "db.shop.admin", "db@east", "web", envoyconf.ServerClusterName, "longer-than-a-placeholder"}
 			for _, name := range slices.Repeat(names, 4) {
 				c := ir.Cluster{Name: name, Protocol: pb.Protocol_PROTOCOL_HTTP, Tiered: flags&2 != 0, Sidecars: flags&4 != 0}
 				if flags&8 != 0 {
