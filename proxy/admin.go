@@ -107,7 +107,9 @@ func (e *engine) adminHandler() http.Handler {
 	return mux
 }
 
-func (e *engine) isReady() bool { return !e.listeners.Empty() && e.ready.Load() }
+func (e *engine) isReady() bool {
+	return !e.listeners.Empty() && e.ready.Load() && !e.identityExpired()
+}
 
 func (e *engine) serveReady(w http.ResponseWriter, _ *http.Request) {
 	if !e.isReady() {

@@ -12,6 +12,9 @@ import (
 	"supercluster/proxy/internal/listener"
 )
 
+// keepsServing is the hint for a takeover that fails.
+const keepsServing = "the running proxy keeps serving; correct the configuration, or stop that proxy first"
+
 // listeners decides which failures of listeners end the proxy.
 type listeners struct {
 	*listener.Set
@@ -65,7 +68,6 @@ func (l *listeners) Remove(name string) {
 // check returns an error if the proxy must not start with its first configuration. With successor, it replaces another
 // process even if the two have no socket in common.
 func (l *listeners) check(withoutCertificate []string, successor bool) error {
-	const hint = "the running proxy keeps serving; correct the configuration, or stop that proxy first"
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -73,12 +75,12 @@ func (l *listeners) check(withoutCertificate []string, successor bool) error {
 		return <-l.fatal
 	case !successor && !l.Sockets().TakingOver():
 	case len(withoutCertificate) > 0:
-		return fault.New(fault.Conflict, "cannot take over: listener %s has no usable certificate", withoutCertificate[0]).WithHint(hint)
+		return fault.New(fault.Conflict, "cannot take over: listener %s has no usable certificate", withoutCertificate[0]).WithHint(keepsServing)
 	case len(l.closed) > 0:
 		name := slices.Sorted(maps.Keys(l.closed))[0]
-		return fault.Wrap(fault.Conflict, l.closed[name].err, "cannot take over without listener %s", name).WithHint(hint)
+		return fault.Wrap(fault.Conflict, l.closed[name].err, "cannot take over without listener %s", name).WithHint(keepsServing)
 	case len(l.Addresses()) == 0:
-		return fault.New(fault.Conflict, "cannot take over without any listener").WithHint(hint)
+		return fault.New(fault.Conflict, "cannot take over without any listener").WithHint(keepsServing)
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ type Config struct {
 	Started func(Controls)
 	// Ready, if set, is called once the first configuration is served.
 	Ready func(listeners []Address, admin string)
-	// Listening, if set, is called once after Ready, when the proxy has a listener or Sidecar.Complete agrees.
+	// Listening, if set, is called once after Ready, when the proxy has a listener or Sidecar.Missing agrees.
 	Listening func(addresses []Address, admin string)
 	Sidecar   Sidecar
 	// Status, if set, passes to the next process together with the ports of the proxy.
@@ -221,7 +221,7 @@ func (e *engine) reportListening(ctx context.Context, admin string) <-chan time.
 		return nil
 	}
 	addresses := e.listeners.Addresses()
-	if !e.complete(addresses) {
+	if e.missing(addresses) != "" {
 		return time.After(interval)
 	}
 	e.Listening(addresses, admin)
@@ -278,7 +278,8 @@ func (e *engine) serve(ctx, running context.Context, admin string) error {
 // admit returns an error if the proxy cannot start. Every check belongs here, before a previous process is dismissed.
 func (e *engine) admit(ctx context.Context) error {
 	check := func(withoutCertificate []string) error {
-		if err := cmp.Or(e.listeners.check(withoutCertificate, e.Claim != nil), e.checkSidecarPorts()); err != nil || e.Verify == nil {
+		err := cmp.Or(e.listeners.check(withoutCertificate, e.Claim != nil), e.checkSidecarPorts(), e.checkSuccessor())
+		if err != nil || e.Verify == nil {
 			return err
 		}
 		return e.Verify(e.listeners.Addresses())

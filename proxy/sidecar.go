@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -16,8 +17,8 @@ import (
 
 // Sidecar says when a sidecar is ready, and how it stops.
 type Sidecar struct {
-	// Complete, if set, reports whether the sidecar has all ports that it needs. obstacle, unless it is empty, is why it cannot serve anyway.
-	Complete func(open []Address, obstacle string) bool
+	// Missing, if set, returns why the sidecar is not ready with some ports, or "". obstacle, unless it is empty, is such a reason.
+	Missing func(open []Address, obstacle string) string
 	// CallLog is the file for the calls that it denies or audits. The default is the standard output.
 	CallLog string
 	// OptionalPort lets it start although it cannot open the sidecar port of its instance.
@@ -64,21 +65,44 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// complete reports whether the proxy has the listeners that Config.Listening waits for.
-func (e *engine) complete(open []Address) bool {
-	if e.Sidecar.Complete == nil {
-		return len(open) > 0
+// missing returns what the proxy lacks for Config.Listening, or "".
+func (e *engine) missing(open []Address) string {
+	switch {
+	case e.Sidecar.Missing == nil && len(open) == 0:
+		return "the proxy has no listener"
+	case e.Sidecar.Missing == nil:
+		return ""
+	case e.identityExpired():
+		return e.Sidecar.Missing(open, "the saved workload certificate has expired, and no server has sent a new one")
 	}
-	inUse := slices.ContainsFunc(slices.Collect(maps.Values(e.listeners.unbound())), func(err error) bool {
-		return fault.Is(err, fault.Conflict)
-	})
-	obstacle := ""
-	if inUse {
-		obstacle = "a port of the sidecar is already in use"
-	} else if own := e.certs.Certificate(resources.WorkloadSecret); own != nil && time.Now().After(own.Leaf.NotAfter) {
-		obstacle = "the saved workload certificate has expired, and no server has sent a new one"
+	for _, err := range e.listeners.unbound() {
+		if fault.Is(err, fault.Conflict) {
+			return e.Sidecar.Missing(open, "a port of the sidecar is already in use")
+		}
 	}
-	return e.Sidecar.Complete(open, obstacle)
+	return e.Sidecar.Missing(open, "")
+}
+
+func (e *engine) identityExpired() bool {
+	own := e.certs.Certificate(resources.WorkloadSecret)
+	return e.routes.Sidecar && own != nil && time.Now().After(own.Leaf.NotAfter)
+}
+
+// checkSuccessor fails if a sidecar would replace another process without being ready itself.
+func (e *engine) checkSuccessor() error {
+	if !e.routes.Sidecar || e.Claim == nil && !e.listeners.Sockets().TakingOver() {
+		return nil
+	}
+	open := e.listeners.Addresses()
+	reason := e.missing(open)
+	isSidecarPort := func(a Address) bool { return sidecar.IsInbound(a.Name) }
+	if e.Bootstrap.Instance != "" && !slices.ContainsFunc(open, isSidecarPort) { // OptionalPort applies only to a first start
+		reason = cmp.Or(reason, "the instance "+e.Bootstrap.Instance+" is not registered with a sidecar port")
+	}
+	if reason != "" {
+		return fault.New(fault.Conflict, "cannot take over: %s", reason).WithHint(keepsServing)
+	}
+	return nil
 }
 
 // checkSidecarPorts fails if a starting sidecar cannot open a port. Later, the other ports keep serving.

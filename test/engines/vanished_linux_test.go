@@ -38,7 +38,7 @@ func vanish(t *testing.T, conn net.Conn) {
 
 func TestSidecar_VanishedPeerIsNoticed(t *testing.T) {
 	if testing.Short() {
-		t.Skip("SKIP: waits for a timeout of 14 to 20 s")
+		t.Skip("SKIP: waits for a timeout of 20 to 25 s")
 	}
 	if builtin, _ := builtinSidecars(t); !builtin && !kernelCapsBackoff() {
 		t.Skip("SKIP: requires Linux 6.15")
@@ -95,7 +95,7 @@ func TestBuiltinSidecars_Vanished(t *testing.T) {
 // The application of one connection is silent, and that of the other keeps sending.
 func testSidecar_VanishedCallerIsNoticed(t *testing.T) {
 	if testing.Short() {
-		t.Skip("SKIP: waits for a timeout of 14 to 20 s")
+		t.Skip("SKIP: waits for a timeout of 20 to 25 s")
 	}
 	t.Parallel()
 	m, l, ended := newMeshRig(t), listenAt(t, "tcp", "127.0.0.1:0"), make(chan struct{}, 100)

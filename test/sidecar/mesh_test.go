@@ -135,9 +135,12 @@ func TestBuiltinSidecar_RestartRefusesNoConnection(t *testing.T) {
 	})()
 
 	// Another proxy gets none of the ports.
-	u.expect(2, "--status-listen: ", strings.Fields("proxy run other --engine builtin "+flags)...)
+	u.expect(2, "--status-listen: listen tcp", strings.Fields("proxy run other --engine builtin "+flags)...)
 	u.expect(5, "cannot listen on 127.0.0.1:"+upstream,
 		strings.Fields("proxy run other --engine builtin --service web --upstream db="+upstream)...)
+	// Neither does one that would not be ready.
+	u.expect(5, "cannot take over: ",
+		strings.Fields("proxy run api-1 --engine builtin "+strings.Replace(flags, "--instance api-1", "--instance typo", 1))...)
 	for range 2 {
 		open, _ := u.open(upstream)
 		next := u.sidecar(builtin, "api-1", "%s", flags)

@@ -57,6 +57,9 @@ const (
 	StatusPort   = 15021
 )
 
+// PassStatName identifies the cluster through which a transparent sidecar reaches the addresses outside the mesh.
+const PassStatName = "outbound.pass"
+
 // TLS names the files that a client uses for TLS to the servers. A client with a token needs only CA.
 type TLS struct{ CA, Cert, Key string }
 

@@ -133,7 +133,7 @@ func (c *conn) prepare(raw net.Conn) (net.Conn, []byte) {
 	c.info.Peer, c.info.Local = addressOf(raw.RemoteAddr()), cmp.Or(c.info.Local, addressOf(raw.LocalAddr()))
 	c.info.Remote = c.info.Peer
 	if tcp, ok := raw.(*net.TCPConn); ok && (l.inbound != nil || l.source.GetMeshGateway()) {
-		c.info.OnClose(upstream.WatchPeer(tcp))
+		c.info.OnClose(upstream.WatchPeer(tcp, c.close))
 	} else if ok {
 		_ = tcp.SetKeepAliveConfig(clientKeepalive)
 	}

@@ -49,12 +49,13 @@ func (c *conn) forwardTo(f *forward, client net.Conn, consumed []byte) {
 	defer endpoint.Leave(true, false)
 	defer backend.Close()
 	backend.Evicted(c.close)
-	c.join(client, backend.Conn, early.bytes, f.idle, entry)
+	far := newSide(backend.Conn)
+	far.unsent = early.bytes
+	c.join(newSide(client), far, f.idle, entry)
 }
 
-// join relays between a client and a backend, which first receives some bytes, until both directions have ended.
-func (c *conn) join(client, backend net.Conn, first []byte, idleLimit time.Duration, entry *accesslog.Connection) {
-	near, far := newSide(client), newSide(backend)
+// join relays between a client and a backend until both directions have ended.
+func (c *conn) join(near, far *side, idleLimit time.Duration, entry *accesslog.Connection) {
 	defer context.AfterFunc(c.ctx, far.reset)()
 	idle := watchIdle(idleLimit, func() {
 		if !near.blocked() && !far.blocked() { // nothing is cut, and pools expect the normal end of an unused connection
@@ -68,7 +69,7 @@ func (c *conn) join(client, backend net.Conn, first []byte, idleLimit time.Durat
 	if c.port.handover != nil {
 		relay = c.relayUntilHandover
 	}
-	sent, received := relay(near, far, first, idle)
+	sent, received := relay(near, far, idle)
 	entry.Sent, entry.Received = sent.bytes, received.bytes
 	if !sent.whole || !received.whole {
 		near.deliver(c.ctx)
@@ -78,14 +79,10 @@ func (c *conn) join(client, backend net.Conn, first []byte, idleLimit time.Durat
 	far.finish(received.whole)
 }
 
-func (c *conn) relayBoth(near, far *side, first []byte, idle *idleWatch) (sent, received relayed) {
-	return inBothDirections(near, far, first, func(to, from *side, first []byte) relayed { return c.relay(to, from, first, idle) })
-}
-
-func inBothDirections(near, far *side, first []byte, relay func(to, from *side, first []byte) relayed) (sent, received relayed) {
+func (c *conn) relayBoth(near, far *side, idle *idleWatch) (sent, received relayed) {
 	var responses sync.WaitGroup
-	responses.Go(func() { sent = relay(near, far, nil) })
-	received = relay(far, near, first)
+	responses.Go(func() { sent = c.relay(near, far, idle) })
+	received = c.relay(far, near, idle)
 	responses.Wait()
 	return sent, received
 }

@@ -2,6 +2,8 @@ package listener
 
 import (
 	"context"
+	"encoding/binary"
+	"io"
 	"net"
 	"os"
 	"syscall"
@@ -12,10 +14,8 @@ import (
 )
 
 // A mesh gateway cannot ask its callers to reconnect, because it sees only TLS. It keeps no state for a connection either,
-// so it passes both sockets of each to the process that takes over.
-
-// handoverTurn is how long one direction of a connection waits for the other to pause too.
-const handoverTurn = 50 * time.Millisecond
+// so it passes both sockets of each to the process that takes over. The bytes that it has yet to write to the client and to the
+// backend follow them, each after its length as a 32-bit big-endian number.
 
 // passConnections sends the connections of a port to the next process, and returns when none is left.
 func (p *port) passConnections(next *net.UnixConn) {
@@ -25,30 +25,15 @@ func (p *port) passConnections(next *net.UnixConn) {
 }
 
 // relayUntilHandover is relayBoth, but also returns when the next process has the connection.
-func (c *conn) relayUntilHandover(near, far *side, first []byte, idle *idleWatch) (sent, received relayed) {
-	setDeadline := func(t time.Time) { _, _ = near.SetReadDeadline(t), far.SetReadDeadline(t) }
+func (c *conn) relayUntilHandover(near, far *side, idle *idleWatch) (sent, received relayed) {
+	setDeadline := func(t time.Time) { _, _ = near.SetDeadline(t), far.SetDeadline(t) }
 	paused := make(chan struct{})
 	stop := context.AfterFunc(c.port.handover, func() {
 		defer close(paused)
 		c.paused.Store(true)
 		setDeadline(time.Unix(1, 0))
 	})
-	meeting, ended := make(chan struct{}), make(chan struct{}, 2)
-	sent, received = inBothDirections(near, far, first, func(to, from *side, first []byte) (r relayed) {
-		defer func() { ended <- struct{}{} }()
-		for r = c.relay(to, from, first, idle); r.whole && c.paused.Load(); r = r.then(c.relay(to, from, nil, idle)) {
-			select {
-			case meeting <- struct{}{}:
-			case <-meeting:
-			case <-ended:
-			case <-time.After(handoverTurn): // the other direction may be writing to a peer that waits for this one
-				_ = from.SetReadDeadline(time.Now().Add(handoverTurn))
-				continue
-			}
-			break
-		}
-		return r
-	})
+	sent, received = c.relayBoth(near, far, idle)
 	if stop() || !sent.whole || !received.whole {
 		return sent, received
 	}
@@ -59,56 +44,85 @@ func (c *conn) relayUntilHandover(near, far *side, first []byte, idle *idleWatch
 	}
 	c.paused.Store(false)
 	setDeadline(time.Time{})
-	laterSent, laterReceived := c.relayBoth(near, far, nil, idle)
+	laterSent, laterReceived := c.relayBoth(near, far, idle)
 	return sent.then(laterSent), received.then(laterReceived)
 }
 
 func (p *port) pass(near, far *side) error {
+	var unsent []byte
+	for _, s := range []*side{near, far} {
+		unsent = append(binary.BigEndian.AppendUint32(unsent, uint32(len(s.unsent))), s.unsent...) //nolint:gosec // at most a buffer
+	}
+	p.passing.Lock()
+	defer p.passing.Unlock()
 	_ = p.next.SetWriteDeadline(time.Now().Add(takeoverTimeout))
-	return control(near.socket.(syscall.Conn), func(client int) error {
+	err := control(near.socket.(syscall.Conn), func(client int) error {
 		return control(far.socket.(syscall.Conn), func(backend int) error {
 			_, _, err := p.next.WriteMsgUnix([]byte{msgConnection}, syscall.UnixRights(client, backend), nil)
 			return err
 		})
 	})
+	if err == nil {
+		_, err = p.next.Write(unsent)
+	}
+	if err != nil { // the next process drops an incomplete message, and this one keeps the remaining connections
+		_ = p.next.Close()
+	}
+	return err
 }
 
 // receiveConnections serves the connections that the previous process sends, until that has none left.
 func (p *port) receiveConnections(previous *net.UnixConn) {
 	_ = previous.SetDeadline(time.Time{})
-	for {
-		var sockets []*net.TCPConn
-		err := receiveFiles(previous, msgConnection, func(f *os.File) {
+	for err := error(nil); err == nil; {
+		var sides []*side
+		err = receiveFiles(previous, msgConnection, func(f *os.File) {
 			if c, err := net.FileConn(f); err == nil {
-				sockets = append(sockets, c.(*net.TCPConn))
+				sides = append(sides, newSide(c))
 			}
 		})
-		if len(sockets) != 2 || !p.adopt(sockets[0], sockets[1]) {
-			for _, s := range sockets {
-				_ = s.Close()
+		var unsent [2][]byte
+		for n := 0; n < len(unsent) && err == nil; n++ {
+			unsent[n], err = readUnsent(previous)
+		}
+		if err == nil && len(sides) == len(unsent) {
+			sides[0].unsent, sides[1].unsent = unsent[0], unsent[1]
+			if p.adopt(sides[0], sides[1]) {
+				continue
 			}
 		}
-		if err != nil {
-			return
+		for _, s := range sides {
+			s.reset()
 		}
 	}
 }
 
+func readUnsent(from io.Reader) ([]byte, error) {
+	var size uint32
+	if err := binary.Read(from, binary.BigEndian, &size); err != nil {
+		return nil, err
+	}
+	unsent := make([]byte, size)
+	_, err := io.ReadFull(from, unsent)
+	return unsent, err
+}
+
 // adopt reports whether the port has room for a connection of the previous process, and then relays it.
-func (p *port) adopt(client, backend *net.TCPConn) bool {
+func (p *port) adopt(near, far *side) bool {
 	p.set.mu.Lock()
 	defer p.set.mu.Unlock()
 	if p.accepting.Err() != nil || !p.set.reserve(&p.set.connections, p.current.Load()) {
 		return false
 	}
-	c := p.track(client)
+	c := p.track(near.Conn)
 	c.info.OnClose(p.set.connections.give)
-	c.info.OnClose(upstream.WatchPeer(client))
-	c.info.OnClose(upstream.WatchPeer(backend))
+	for _, s := range []*side{near, far} {
+		c.info.OnClose(upstream.WatchPeer(s.Conn.(*net.TCPConn), c.close))
+	}
 	go func() {
 		defer c.end()
-		defer backend.Close()
-		c.guard(func() { c.join(client, backend, nil, 0, &accesslog.Connection{}) })
+		defer far.Close()
+		c.guard(func() { c.join(near, far, 0, &accesslog.Connection{}) })
 	}()
 	return true
 }

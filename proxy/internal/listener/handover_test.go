@@ -6,7 +6,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // helloFor returns a ClientHello.
@@ -23,7 +25,12 @@ func helloFor(name string) []byte {
 func TestMeshGateway_PassesItsConnectionsOn(t *testing.T) {
 	const gateway = `mesh_gateway:true forwards{hosts:"*.mesh"}`
 	old, at, hello := newFixture(t), freeAddress(), helloFor("echo.mesh")
-	old.backend("echo.mesh", echo)
+	var echoed atomic.Int64
+	old.backend("echo.mesh", func(c net.Conn) {
+		for n, err := int64(0), error(nil); err == nil; echoed.Add(n) {
+			n, err = io.CopyN(struct{ io.Writer }{c}, c, 64<<10)
+		}
+	})
 	old.put("l", at, "PASSTHROUGH", gateway)
 	open := func() net.Conn {
 		c := old.dial("tcp", at)
@@ -43,18 +50,18 @@ func TestMeshGateway_PassesItsConnectionsOn(t *testing.T) {
 	must(halfClosed.Write([]byte("last")))
 	old.check(halfClosed.(*net.TCPConn).CloseWrite())
 	for range 3 {
+		// Once the backend cannot write, no byte moves until the client reads again.
+		for last := int64(-1); echoed.Load() != last; <-time.After(50 * time.Millisecond) {
+			last = echoed.Load()
+		}
 		next := newFixture(t)
 		next.put("l", at, "PASSTHROUGH", gateway)
 		next.sockets.Ready()
 		<-old.sockets.Replaced()
-		cut := make(chan int, 1)
-		go func() { cut <- old.Shutdown(t.Context()) }()
-		for len(cut) == 0 && got.Len() < len(sent) {
-			must(io.CopyN(&got, busy, 1<<10))
+		if cut := old.Shutdown(t.Context()); cut != 0 {
+			t.Fatalf("%d connections were cut", cut)
 		}
-		if n := <-cut; n != 0 {
-			t.Fatalf("%d connections were cut", n)
-		}
+		must(io.CopyN(&got, busy, 4<<20))
 		old.check(ping(idle))
 		old = next
 	}

@@ -40,6 +40,7 @@ type port struct {
 	handover      context.Context
 	startHandover func()
 	next          *net.UnixConn
+	passing       sync.Mutex // for writes to next
 
 	mu     sync.Mutex
 	server *httpserver.Server  // nil unless the protocol is HTTP

@@ -26,6 +26,9 @@ func (p *port) acceptRedirected(raw net.Conn) {
 		_ = raw.Close()
 		return
 	}
+	if to.Addr().IsLinkLocalUnicast() {
+		to = netip.AddrPortFrom(to.Addr().WithZone(addressOf(raw.RemoteAddr()).Addr().Zone()), to.Port())
+	}
 	p.start(raw, to)
 }
 

@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"bytes"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -39,11 +40,13 @@ type relayed struct {
 
 func (r relayed) then(later relayed) relayed { return relayed{r.bytes + later.bytes, later.whole} }
 
-// relay copies one direction of a connection after the bytes that were already read from it, and passes its end on.
-func (c *conn) relay(to, from *side, first []byte, idle *idleWatch) relayed {
+// relay copies one direction of a connection after the bytes that are still unsent, and passes its end on.
+func (c *conn) relay(to, from *side, idle *idleWatch) relayed {
 	defer survive(c.port.set.config.Log, c.close)
-	r := &copier{to: to, from: from.Conn, rawTo: rawOf(to.Conn), idle: idle}
+	r := &copier{to: to, from: from.Conn, rawTo: rawOf(to.Conn), idle: idle, pauses: c.port.handover != nil}
 	r.flush = r.writePending
+	first := to.unsent
+	to.unsent = nil
 	var err error
 	switch raw := rawOf(from.Conn); {
 	case len(first) > 0 && !r.write(first):
@@ -59,7 +62,7 @@ func (c *conn) relay(to, from *side, first []byte, idle *idleWatch) relayed {
 		defer to.writing.Unlock()
 		to.wrote(closeWrite(to.Conn))
 		return relayed{r.copied, true}
-	case c.paused.Load() && errors.Is(err, os.ErrDeadlineExceeded):
+	case c.paused.Load() && (errors.Is(err, os.ErrDeadlineExceeded) || to.unsent != nil):
 		return relayed{r.copied, true}
 	case errors.Is(err, errWrite): // the other direction delivers what that side has sent, and then ends
 		const lastWrites = 30 * time.Second // from may have stopped reading, since nobody reads what it sends
@@ -139,6 +142,7 @@ type copier struct {
 	from    net.Conn
 	rawTo   syscall.RawConn
 	idle    *idleWatch
+	pauses  bool // so it cannot leave bytes in a pipe
 	copied  int64
 	pending []byte
 	flush   func(fd uintptr) bool
@@ -159,7 +163,11 @@ func (r *copier) write(b []byte) bool {
 		return err == nil
 	}
 	r.pending = b
-	ok := r.rawTo.Write(r.flush) == nil && len(r.pending) == 0
+	err := r.rawTo.Write(r.flush)
+	if r.pauses && errors.Is(err, os.ErrDeadlineExceeded) {
+		r.to.unsent = bytes.Clone(r.pending)
+	}
+	ok := err == nil && len(r.pending) == 0
 	r.pending = nil
 	return ok
 }
@@ -202,7 +210,7 @@ func (r *copier) copySocket(raw syscall.RawConn) error {
 // connection holds no pipe.
 func (r *copier) splice(raw syscall.RawConn) error {
 	to, ok := r.to.Conn.(*net.TCPConn)
-	if !ok || !splices.take() {
+	if !ok || r.pauses || !splices.take() {
 		return nil
 	}
 	defer splices.give()

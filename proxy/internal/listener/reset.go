@@ -22,7 +22,8 @@ type side struct {
 	net.Conn
 	socket net.Conn // below TLS
 	raw    syscall.RawConn
-	passed bool // another process has it now
+	passed bool   // another process has it now
+	unsent []byte // what a relay writes to it first
 
 	// The kernel reports a reset once. If a write receives that error, reads see a normal end.
 	writing sync.Mutex

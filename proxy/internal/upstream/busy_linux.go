@@ -13,6 +13,8 @@ import (
 type busyWatch struct {
 	raw     syscall.RawConn
 	timeout int // milliseconds
+	// abort, if set, ends the connection once the peer has been silent for the timeout. The kernel counts anew from a write.
+	abort func()
 
 	mu        sync.Mutex
 	timer     *time.Timer // nil once stopped
@@ -20,11 +22,11 @@ type busyWatch struct {
 }
 
 // watchBusy returns nil for a connection without the option.
-func watchBusy(raw syscall.RawConn, timeout int) *busyWatch {
+func watchBusy(raw syscall.RawConn, timeout int, abort func()) *busyWatch {
 	if timeout == 0 {
 		return nil
 	}
-	w := &busyWatch{raw: raw, timeout: timeout}
+	w := &busyWatch{raw: raw, timeout: timeout, abort: abort}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.timer = time.AfterFunc(w.interval(), w.tick)
@@ -43,14 +45,31 @@ func (w *busyWatch) interval() time.Duration {
 func (w *busyWatch) tick() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.timer != nil && w.raw.Control(w.adjust) == nil {
+	info := &unix.TCPInfo{}
+	inspect := func(fd uintptr) {
+		if latest, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			info = latest
+			w.adjust(fd, info)
+		}
+	}
+	if w.timer == nil || w.raw.Control(inspect) != nil {
+		return
+	}
+	left := time.Duration(w.timeout-int(min(info.Last_ack_recv, info.Last_data_recv))) * time.Millisecond
+	switch {
+	case w.abort == nil || w.suspended:
 		w.timer.Reset(w.interval())
+	case left > 0:
+		w.timer.Reset(min(w.interval(), left))
+	case info.Unacked == 0 && info.Notsent_bytes == 0: // the kernel is about to end it, unless a write comes first
+		w.timer.Reset(time.Second)
+	default:
+		go w.abort()
 	}
 }
 
-func (w *busyWatch) adjust(fd uintptr) {
-	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-	if err != nil || w.busy(info) == w.suspended {
+func (w *busyWatch) adjust(fd uintptr, info *unix.TCPInfo) {
+	if w.busy(info) == w.suspended {
 		return
 	}
 	timeout := w.timeout // it counts from the time at which the window closed, so a silent peer gets no second period

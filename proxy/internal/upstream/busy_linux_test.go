@@ -88,3 +88,17 @@ func TestDial_VanishedBackendIsNoticed(t *testing.T) {
 		timesOut(t, result)
 	})
 }
+
+// The kernel's timeout is far longer here, so only the watch can end the connection.
+func TestWatchBusy_CountsFromTheLastPacket(t *testing.T) {
+	l := listen(t)
+	conn := must(net.Dial("tcp", l.Addr().String())).(*net.TCPConn)
+	backend := must(l.Accept()).(*net.TCPConn)
+	t.Cleanup(func() { _, _ = conn.Close(), backend.Close() })
+	aborted := make(chan error, 1)
+	defer watchBusy(must(conn.SyscallConn()), int(shortUserTimeout.Milliseconds()), func() { aborted <- nil }).stop()
+	staysOpen(t, aborted)
+	vanish(backend)
+	must(conn.Write([]byte("late")))
+	wait.For(t, patience, "the end of the connection", func() bool { return len(aborted) > 0 })
+}

@@ -7,6 +7,6 @@ import "syscall"
 // busyWatch has nothing to do on a system without TCP_USER_TIMEOUT.
 type busyWatch struct{}
 
-func watchBusy(syscall.RawConn, int) *busyWatch { return nil }
+func watchBusy(syscall.RawConn, int, func()) *busyWatch { return nil }
 
 func (*busyWatch) stop() {}

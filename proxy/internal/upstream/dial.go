@@ -96,7 +96,11 @@ func (c *Cluster) dial(ctx context.Context, t *target, client *message.Conn) (*C
 		return nil, err
 	}
 	if d.Control != nil {
-		conn.busy = watchBusy(conn.raw, t.options.userTimeout)
+		var abort func()
+		if t.options.keepalive == peerKeepalive {
+			abort = func() { _ = plain.Close() }
+		}
+		conn.busy = watchBusy(conn.raw, t.options.userTimeout, abort)
 	}
 	return conn, nil
 }

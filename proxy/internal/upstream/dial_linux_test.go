@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"syscall"
@@ -25,7 +26,7 @@ func TestDial_SocketOptions(t *testing.T) {
 		}
 		equal(t, "options", options(), [4]int{8, 3, 4, timeout})
 		f.InMesh = true
-		equal(t, "options in the mesh", options(), [4]int{5, 3, 3, 14_000})
+		equal(t, "options in the mesh", options(), [4]int{5, 2, 10, cmp.Or(timeout, 24_000)})
 	}
 }
 

@@ -27,6 +27,7 @@ import (
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/failures"
 	"supercluster/proxy/internal/stats"
+	"supercluster/xds/resources"
 	"supercluster/xds/sidecar"
 )
 
@@ -38,7 +39,7 @@ type Set struct {
 	DialAdmin func() (net.Conn, error)
 	// Failures, if set, receives the failures of requests and connections. It must be set before the first cluster.
 	Failures *failures.Log
-	// InMesh gives all connections to other hosts the timeout of WatchPeer. It must be set before the first cluster.
+	// InMesh makes connections to the instances of services behave as with WatchPeer. It must be set before the first cluster.
 	InMesh bool
 	// Relays is set for a mesh gateway. It forwards the mutual TLS of its callers, so it adds none to reach the mesh.
 	Relays bool
@@ -106,8 +107,8 @@ func (s *Set) Put(m *clusterv3.Cluster) error {
 	if s.Relays {
 		cfg.transports[meshLabel] = cfg.transports[""]
 	}
-	if s.InMesh && !sidecar.IsInbound(name) {
-		cfg.options.userTimeout, cfg.options.keepalive = int(peerTimeout.Milliseconds()), peerKeepalive
+	if s.InMesh && !sidecar.IsInbound(name) && m.GetAltStatName() != resources.PassStatName {
+		cfg.options.userTimeout, cfg.options.keepalive = cmp.Or(cfg.options.userTimeout, int(peerTimeout.Milliseconds())), peerKeepalive
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

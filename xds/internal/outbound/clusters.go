@@ -59,7 +59,8 @@ func (t *Table) PassName() string { return naming.Name("outbound:pass", t.namesp
 
 // PassCluster builds the cluster that forwards connections unchanged.
 func (t *Table) PassCluster() (*resources.Resource, error) {
-	return originalDestination(ir.Cluster{Name: t.PassName(), Protocol: pb.Protocol_PROTOCOL_TCP}, target{way: plaintext}, "outbound.pass")
+	c := ir.Cluster{Name: t.PassName(), Protocol: pb.Protocol_PROTOCOL_TCP}
+	return originalDestination(c, target{way: plaintext}, resources.PassStatName)
 }
 
 // originalDestination builds a cluster that connects to the address that the application dialed. stats

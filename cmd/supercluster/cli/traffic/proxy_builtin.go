@@ -168,7 +168,7 @@ func (b *builtinRun) serve(ctx context.Context, source proxy.Source) error {
 		},
 	}
 	if b.envoy.Service != "" {
-		c.Sidecar = proxy.Sidecar{Complete: b.hasPorts, OptionalPort: b.patient}
+		c.Sidecar = proxy.Sidecar{Missing: b.whyNotReady, OptionalPort: b.patient}
 	}
 	c.Sidecar.StopsLast, c.Status = b.config.StopsLast, b.status.shared
 	if b.starter != nil {
@@ -194,14 +194,14 @@ func (b *builtinRun) warnNotReady() {
 	b.app.Remark("warning: not ready after %v%s; see the log and %s", slowStart, reason, b.statusSource())
 }
 
-// hasPorts implements proxy.Sidecar.Complete.
-func (b *builtinRun) hasPorts(open []proxy.Address, obstacle string) bool {
+// whyNotReady implements proxy.Sidecar.Missing.
+func (b *builtinRun) whyNotReady(open []proxy.Address, obstacle string) string {
 	missing := cmp.Or(obstacle, b.missing(listenersOf(open)))
 	if missing != "" {
 		b.missingPort.Store(&missing)
 		b.status.server.NotReady(missing)
 	}
-	return missing == ""
+	return missing
 }
 
 func listenersOf(addresses []proxy.Address) []envoy.Listener {

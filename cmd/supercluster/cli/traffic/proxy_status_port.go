@@ -86,9 +86,10 @@ func (r *proxyRun) serveStatus(cmd *cobra.Command) (stop func(), err error) {
 	case err != nil && isSuccessor():
 		running.Go(func() { r.awaitStatus(ctx, serveOn) })
 	case err != nil && passesOn && errors.Is(err, syscall.EADDRINUSE):
+		inUse := statusError(err)
 		r.status.shared = &proxy.StatusPort{Address: r.status.listen, Taken: func(taken net.Listener) error {
 			if taken == nil {
-				return statusError(err)
+				return inUse
 			}
 			return serveOn(taken)
 		}}
