@@ -32,9 +32,9 @@ func (s configService) PutConfig(ctx context.Context, req *pb.PutConfigRequest) 
 	if err != nil {
 		return nil, err
 	}
+	txn, message, writer := write.Op.Txn, write.Message, write.Writer // keeps the rest of write off the heap
 	return core.ProposeLast(ctx, s.api.core.Writes, write.Op, func(res record.Result, err error) (*pb.PutConfigResponse, error) {
-		write.Result = res
-		return s.respondToPut(ctx, &write, warnings, err)
+		return s.respondToPut(ctx, &core.Written{Op: record.Op{Txn: txn}, Message: message, Writer: writer, Result: res}, warnings, err)
 	})
 }
 

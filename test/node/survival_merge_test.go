@@ -29,8 +29,8 @@ func TestSurvival_MergesTheDataOfItsMembers(t *testing.T) {
 	dc2.wantConsul(http.MethodPut, "acl/policy", `{"Name":"app","Rules":"key_prefix \"\" {policy=\"read\"}"}`, "200")
 	file := filepath.Join(t.TempDir(), "shop")
 	testca.Write(file, testca.New().Issue(testca.Names("shop.example")))
-	dc2.apply(fmt.Sprintf("{kind: certificate, name: shop, regions: [dc1], chain: %q, key: %q}",
-		importOK(os.ReadFile(file+".pem")), importOK(os.ReadFile(file+".key"))))
+	dc2.apply("{kind: certificate, name: shop, regions: [dc1], chain: %q, key: %q}",
+		importOK(os.ReadFile(file+".pem")), importOK(os.ReadFile(file+".key")))
 	dc1.shows("certificate list -o yaml", "shop.example")
 	etcd := func(r meshRegion) *clientv3.Client {
 		c := importOK(clientv3.New(clientv3.Config{Endpoints: []string{r.Config.Listen.Etcd}}))

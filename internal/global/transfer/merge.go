@@ -50,14 +50,14 @@ type Merge struct {
 	// Write is false for a check, whose items have no Secret, and the SHA-256 instead of the value of a key.
 	Write bool     `json:"write,omitempty"`
 	Items []Parcel `json:"items,omitempty"`
-	// Joins repeats Merged.Joins of the first call.
-	Joins string `json:"joins,omitempty"`
+	// FirstJoins repeats Merged.Joins of the first call.
+	FirstJoins string `json:"first_joins,omitempty"`
 	// Run identifies an attempt to retire. With Withdraw, the call only asks for Space.Withdraw.
 	Run      uint64 `json:"run,omitempty"`
 	Withdraw bool   `json:"withdraw,omitempty"`
-	// List repeats Merged.List. Has says for each of Merged.Copies whether the sender still has the original.
-	List string `json:"list,omitempty"`
-	Has  []bool `json:"has,omitempty"`
+	// Answers repeats Merged.List. Has says for each of Merged.Copies whether the sender still has the original.
+	Answers string `json:"answers,omitempty"`
+	Has     []bool `json:"has,omitempty"`
 }
 
 // Offer is what a space sends in a merge.

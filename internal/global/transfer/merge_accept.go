@@ -110,7 +110,7 @@ func (s *Space) Accept(ctx context.Context, call Merge, from Sender) (_ Merged, 
 	if err == nil && opening {
 		return m.open(ctx)
 	}
-	if err == nil && m.Merged.Joins != call.Joins { // the earlier records would belong to no mount
+	if err == nil && m.Joins != call.FirstJoins { // the earlier records would belong to no mount
 		err = fault.New(fault.Conflict, "a Vault mount or login method has been enabled or disabled meanwhile").WithHint("repeat the command")
 	}
 	for i := 0; err == nil && i < len(call.Items); i++ {

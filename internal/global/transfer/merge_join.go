@@ -77,7 +77,7 @@ func (m *merging) join() (err error) {
 			templates = append(templates, parameter+theirs.Accessor+".", parameter+own.Accessor+".")
 		}
 	}
-	m.templates, m.Merged.Joins = strings.NewReplacer(templates...), fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, m.renames)))
+	m.templates, m.Joins = strings.NewReplacer(templates...), fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, m.renames)))
 	if len(m.Items) == 0 || slices.ContainsFunc(m.Items, func(p Parcel) bool { return p.id() == tableID }) {
 		m.checkPaths()
 	}

@@ -63,7 +63,7 @@ func (o *Offer) Send(ctx context.Context, write bool, call func(m Merge, done in
 		if err != nil || r.Obstacle != "" || write && len(r.conflicts) > 0 {
 			return r, err
 		}
-		m.Joins = first.Joins
+		m.FirstJoins = first.Joins
 		answer, err := call(m, done)
 		if err != nil {
 			return r, err

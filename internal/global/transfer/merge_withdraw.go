@@ -57,7 +57,7 @@ const markPrefix = "last/"
 
 // markKey is that of a list with the last token or setting of a rank that the run has stored.
 func (m *merging) markKey(like ID) record.Key {
-	return m.arrivalsKey(fmt.Sprintf("%s%d-%s", markPrefix, rankOf(like), m.Merged.Joins))
+	return m.arrivalsKey(fmt.Sprintf("%s%d-%s", markPrefix, rankOf(like), m.Joins))
 }
 
 // hasArrived reports whether the run has stored a token or a setting before. If that is missing now, it has been revoked here, and a
@@ -136,7 +136,7 @@ func (s *Space) CheckRuns() error {
 
 // Confirm returns the call of a withdrawal that follows an answer. The space is the current state of the sender.
 func (s *Space) Confirm(asked Merged) (Merge, error) {
-	call := Merge{Withdraw: true, List: asked.List}
+	call := Merge{Withdraw: true, Answers: asked.List}
 	for _, p := range asked.Copies {
 		if rankOf(p.id()) < 0 {
 			return call, errUnmergeable
@@ -168,12 +168,12 @@ func (s *Space) Withdraw(ctx context.Context, call Merge, from Sender) (_ Merged
 	if damaged != nil {
 		return m.Merged, errDamagedList
 	}
-	if len(all) > 0 && (call.List != list || len(call.Has) != len(all)) {
+	if len(all) > 0 && (call.Answers != list || len(call.Has) != len(all)) {
 		for _, a := range all {
 			if a.Original == nil {
 				a.Original = a.Name
 			}
-			m.Merged.List, m.Copies = list, append(m.Copies, Parcel{Kind: a.Kind, Name: a.Original, Lineage: a.Lineage})
+			m.List, m.Copies = list, append(m.Copies, Parcel{Kind: a.Kind, Name: a.Original, Lineage: a.Lineage})
 		}
 		return m.Merged, nil
 	}
