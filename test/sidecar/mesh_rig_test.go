@@ -107,6 +107,15 @@ type session struct {
 	lines *bufio.Reader
 }
 
+// dialTCP returns a connection that ends with the test.
+func (u *user) dialTCP(port string) net.Conn {
+	conn, err := net.Dial("tcp", "127.0.0.1:"+port)
+	u.must(err)
+	u.t.Cleanup(func() { conn.Close() })
+	u.must(conn.SetDeadline(time.Now().Add(patience)))
+	return conn
+}
+
 // open returns a session and its greeting, or the error.
 func (u *user) open(port string) (session, string) {
 	conn, err := net.Dial("tcp", "127.0.0.1:"+port)

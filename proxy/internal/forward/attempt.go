@@ -54,6 +54,7 @@ type attempt struct {
 	cause    error
 	conn     *upstream.Conn
 	stream   *http2.Call
+	shared   bool // the stream takes the place of an HTTP/1.1 connection
 	cancel   context.CancelFunc
 	timer    *time.Timer
 	// waiting is set until the headers of the response have arrived.
@@ -66,7 +67,9 @@ func (a *attempt) send() {
 	if a.err = a.pick(); a.err != nil {
 		return
 	}
-	if a.beginSpan(); c.cluster.HTTP2() {
+	a.beginSpan()
+	a.shared = a.endpoint.Shares(c.request.Conn) && suitsSharing(c.request)
+	if a.shared || c.cluster.HTTP2() {
 		a.err = a.sendHTTP2()
 	} else {
 		a.err = a.sendHTTP1()

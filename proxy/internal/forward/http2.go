@@ -41,9 +41,18 @@ func (a *attempt) sendHTTP2() error {
 
 func unusual(r *message.Request) bool { return len(r.Target)+r.Header.Size() > unusualHeaderBytes }
 
+// suitsSharing reports whether a request arrives the same over HTTP/2 as over HTTP/1.1, and is sent in one piece.
+func suitsSharing(r *message.Request) bool {
+	_, whole := r.Body.(message.Bytes)
+	return (whole || r.Body == nil) && r.Upgrade == "" && r.Offer == "" && !unusual(r) && !logsIn(r.Header)
+}
+
 func (a *attempt) reserve() (err error) {
 	c, r := a.call, a.call.request
 	want := upstream.Claim{Client: r.Conn, Alone: unusual(r)}
+	if a.shared { // a sidecar closes no connection because of one request
+		want.Client = nil
+	}
 	stream := a.endpoint.FreeStream(want)
 	if stream == nil {
 		if stream, err = a.endpoint.Stream(a.context(), want); err != nil {

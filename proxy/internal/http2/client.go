@@ -69,7 +69,7 @@ func NewClient(socket net.Conn, info *message.Conn, settings *atomic.Pointer[htt
 	defer c.mu.Unlock()
 	c.writeSettings(
 		wire.Setting{ID: wire.SettingMaxConcurrentStreams, Val: MaxStreams},
-		wire.Setting{ID: wire.SettingMaxHeaderListSize, Val: maxHeaderList},
+		wire.Setting{ID: wire.SettingMaxHeaderListSize, Val: maxRequestList},
 		wire.Setting{ID: wire.SettingEnableConnectProtocol, Val: 1},
 	)
 	c.refill()

@@ -14,10 +14,12 @@ import (
 
 const (
 	// maxHeaderList bounds the fields of a block, each counted with fieldOverhead as in the protocol.
-	maxHeaderList = 64 << 10
-	fieldOverhead = 32
+	maxHeaderList = 84 << 10
+	// maxRequestList is what clients are told, since a request may have fewer bytes than a response.
+	maxRequestList = 64 << 10
+	fieldOverhead  = 32
 	// maxBlockBytes bounds a compressed block. Up to here, one that exceeds maxHeaderList ends only its own stream.
-	maxBlockBytes = 4 * maxHeaderList
+	maxBlockBytes = 4 * maxRequestList
 	tableBytes    = 4 << 10
 )
 

@@ -12,6 +12,7 @@ import (
 	"supercluster/internal/base/rawio"
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/inbound"
+	"supercluster/proxy/internal/upstream"
 	"supercluster/xds/resources"
 )
 
@@ -42,7 +43,7 @@ func mutualTLS(store *certs.Store, own *tls.Certificate, port *inbound.Port) *tl
 		},
 	}
 	if !port.TCP() {
-		config.NextProtos = []string{"h2", "http/1.1", "http/1.0"}
+		config.NextProtos = []string{upstream.SidecarProtocol, "h2", "http/1.1", "http/1.0"}
 	}
 	return config
 }

@@ -42,11 +42,13 @@ type target struct {
 	options          connOptions
 	// session is set for a TCP session.
 	session bool
+	// mayShare is the result of Set.mayShare.
+	mayShare bool
 }
 
 func (t *target) equal(o *target) bool {
 	return t.network == o.network && t.address == o.address && t.fallback == o.fallback &&
-		t.options == o.options && t.transport.source == o.transport.source
+		t.options == o.options && t.mayShare == o.mayShare && t.transport.source == o.transport.source
 }
 
 // Exhausted reports whether a connection failed because the proxy has no free file descriptors. That is not the

@@ -66,6 +66,7 @@ func (e *Endpoint) update(m *member) {
 	e.priority.Store(m.locality.priority)
 	via := cmp.Or(e.cluster.former, cfg).transport(m.label)
 	t := target{network: "tcp", address: e.address, fallback: m.fallback, transport: via.to(m.host), options: cfg.options}
+	t.mayShare = e.cluster.set.mayShare(cfg, via, m)
 	if m.unix {
 		t.network = "unix"
 	}

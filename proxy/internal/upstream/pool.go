@@ -21,6 +21,8 @@ type pool struct {
 	target   *target
 	parent   *pool       // nil unless it is private
 	retired  atomic.Bool // written with mu
+	// toSidecar is set if the last connection has negotiated SidecarProtocol.
+	toSidecar atomic.Bool
 
 	mu      sync.Mutex
 	open    int                     // including those being made
@@ -136,7 +138,7 @@ func (e *Endpoint) Connect(ctx context.Context, client *message.Conn) (*Conn, er
 		p.mu.Lock()
 		if p.grow() {
 			p.mu.Unlock()
-			return p.dial(ctx, client)
+			return p.dial(ctx, client, "http/1.1")
 		}
 		if c, err := p.await(ctx, again); err != nil || c != nil && e.reuse(c) {
 			return c, err
@@ -159,13 +161,14 @@ func (p *pool) grow() bool {
 }
 
 // dial makes the connection that grow reserved.
-func (p *pool) dial(ctx context.Context, client *message.Conn) (*Conn, error) {
-	c, err := p.endpoint.open(ctx, p.target, client)
+func (p *pool) dial(ctx context.Context, client *message.Conn, protocol string) (*Conn, error) {
+	c, err := p.endpoint.open(ctx, p.target.offering(protocol), client)
 	if err != nil {
 		p.forget(nil)
 		return nil, err
 	}
 	c.pool = p
+	p.noteProtocol(c)
 	return c, nil
 }
 

@@ -69,7 +69,7 @@ func (e *Endpoint) Stream(ctx context.Context, want Claim) (*http2.Call, error) 
 	defer c.pending.Add(-1)
 	for {
 		p := e.poolFor(want.Client, true)
-		if !p.target.options.http2 {
+		if !p.target.options.http2 && !p.target.mayShare {
 			return nil, errProtocolChanged
 		}
 		p.mu.Lock()
@@ -176,7 +176,7 @@ func (p *pool) replace() bool {
 }
 
 func (p *pool) dialHTTP2(ctx context.Context, want Claim, limit int) (*http2.Call, error) {
-	conn, err := p.dial(ctx, want.Client)
+	conn, err := p.dial(ctx, want.Client, "h2")
 	if err != nil {
 		if !ended(ctx) {
 			p.mu.Lock()

@@ -1,0 +1,72 @@
+package sidecar
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// connectionsTo counts the established TCP connections to a port.
+func (u *user) connectionsTo(port string) int {
+	table, err := os.ReadFile("/proc/net/tcp")
+	u.must(err)
+	number, err := strconv.Atoi(port)
+	u.must(err)
+	return strings.Count(string(table), fmt.Sprintf(":%04X 01 ", number))
+}
+
+// Two built-in sidecars carry concurrent HTTP/1.1 requests on one connection, and the application cannot tell.
+func TestSidecars_ConcurrentRequests(t *testing.T) {
+	if _, err := os.Stat("/proc/net/tcp"); err != nil {
+		t.Skip("SKIP: requires Linux")
+	}
+	onEachPair(t, func(u *user, e engines) {
+		const clients = 20
+		port, listen := u.freePort(), u.freePort()
+		var arrived atomic.Int64
+		release, responses := make(chan struct{}), make(chan string, clients)
+		u.registerAt("api", "api-1", u.serveHTTP(func(w http.ResponseWriter, r *http.Request) {
+			switch r.URL.Path {
+			case "/endless":
+				arrived.Add(1)
+				for chunk, err := make([]byte, 64<<10), error(nil); err == nil; _, err = w.Write(chunk) {
+				}
+			case "/held":
+				arrived.Add(1)
+				select {
+				case <-release:
+				case <-r.Context().Done():
+				}
+			}
+			body, _ := io.ReadAll(r.Body) // a short body fails the comparison
+			fmt.Fprint(w, r.Proto, " ", r.ContentLength, " ", string(body), " ", r.RemoteAddr)
+		}), "--sidecar-port", port)
+		u.sidecar(e.callee, "api-1", "--service api --instance api-1")
+		u.sidecar(e.caller, "web-1", "--service web --listen 127.0.0.1:%s", listen)
+		u.becomes("^200 ", func() string { return get(listen, "api") })
+
+		stalled := u.dialTCP(listen) // it never reads
+		fmt.Fprint(stalled, "GET /endless HTTP/1.1\r\nHost: api\r\n\r\n")
+		for n := range int64(clients) {
+			u.until("the requests", func() bool { return arrived.Load() == n+1 })
+			go func() { responses <- get(listen, "api/held") }()
+		}
+		u.until("the requests", func() bool { return arrived.Load() == clients+1 })
+		if n, shares := u.connectionsTo(port), e == (engines{builtin, builtin}); shares && n > 2 || !shares && n < clients {
+			u.t.Errorf("the sidecars have %d connections", n)
+		}
+		close(release)
+		for range clients {
+			u.matches("^200 .*HTTP/1.1 0 ", <-responses)
+		}
+		post := u.dialTCP(listen)
+		fmt.Fprint(post, "POST / HTTP/1.1\r\nHost: api\r\nConnection: close\r\nContent-Length: 4\r\n\r\nbody")
+		response, _ := io.ReadAll(post) // a short one fails the comparison
+		u.matches("HTTP/1.1 4 body ", string(response))
+	})
+}
