@@ -99,6 +99,7 @@ func testSidecar_VanishedCallerIsNoticed(t *testing.T) {
 	}
 	t.Parallel()
 	m, l, ended := newMeshRig(t), listenAt(t, "tcp", "127.0.0.1:0"), make(chan struct{}, 100)
+	defer l.Close()
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			go func() {

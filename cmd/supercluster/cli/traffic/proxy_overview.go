@@ -9,8 +9,9 @@ import (
 	"supercluster/cmd/supercluster/cli"
 )
 
-// maxShownProxies is how many proxies `proxy status` describes on a terminal.
-const maxShownProxies = 20
+// On a terminal, `proxy status` describes at most maxShownProxies. It omits the healthy ones, which would push the others off
+// the screen, unless there are at most fewProxies in total.
+const maxShownProxies, fewProxies = 20, 5
 
 // The conditions of a proxy, from the worst to the best.
 const (
@@ -55,10 +56,15 @@ func proxyOverview(t *cli.Table, all []*pb.Proxy) {
 	if len(all) > 0 {
 		t.Title = fmt.Sprintf("%s on %s: %s", cli.CountText(len(all), "client"), cli.CountText(len(nodes), "node"), strings.Join(counts, ", "))
 	}
-	shown := min(len(all), maxShownProxies)
-	proxyTable(t, slices.Concat(by[:]...)[:shown])
+	shown := len(all)
+	if shown > fewProxies {
+		shown = min(shown-len(by[proxyCurrent]), maxShownProxies)
+	}
+	if shown > 0 || len(all) == 0 {
+		proxyTable(t, slices.Concat(by[:]...)[:shown])
+	}
 	if shown < len(all) {
-		t.Note("%d more are not shown; see one with `supercluster proxy status ID`, or all with `supercluster proxy status | less`",
+		t.Note("%d are not shown; see one with `supercluster proxy status ID`, or all with `supercluster proxy status | less`",
 			len(all)-shown)
 	}
 }

@@ -32,12 +32,22 @@ func TestProxyOverview_StartsWithTheProblems(t *testing.T) {
 	for _, row := range table.Rows {
 		order = append(order, row[0])
 	}
-	if len(order) != maxShownProxies || !slices.Equal(order[:5], []string{"p9999", "p900", "p800", "p700", "p0"}) {
+	if !slices.Equal(order, []string{"p9999", "p900", "p800", "p700"}) {
 		t.Errorf("the rows are about %v", order)
 	}
-	for _, want := range []string{"the port is in use", "is not registered", "9980 more are not shown"} {
+	for _, want := range []string{"the port is in use", "is not registered", "9996 are not shown"} {
 		if !strings.Contains(strings.Join(table.Notes, "\n"), want) {
 			t.Errorf("the notes %q lack %q", table.Notes, want)
+		}
+	}
+	for _, p := range all[100:200] {
+		p.Types[0].Pending = true
+	}
+	for count, rows := range map[int]int{fewProxies: fewProxies, 100: 0, 200: maxShownProxies} {
+		table = cli.Table{}
+		proxyOverview(&table, all[:count])
+		if len(table.Rows) != rows {
+			t.Errorf("%d proxies have %d rows, want %d", count, len(table.Rows), rows)
 		}
 	}
 }
