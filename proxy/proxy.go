@@ -189,6 +189,7 @@ func newEngine(c Config) (*engine, error) {
 	e.clusters = upstream.NewSet(e.certs, e.stats, c.Log)
 	e.clusters.Failures = failures.New(c.Log)
 	e.clusters.Relays = c.Bootstrap.Role == string(ir.RoleMeshGateway)
+	e.clusters.Region = c.Bootstrap.Region
 	e.clusters.InMesh = e.clusters.Relays || c.Bootstrap.Role == string(ir.RoleSidecar)
 	e.clusters.RememberAddresses(cmp.Or(c.AddressDir, c.DataDir))
 	e.logs = accesslog.NewSet(e.clusters, c.Log)

@@ -20,7 +20,8 @@ func (u *user) connectionsTo(port string) int {
 	return strings.Count(string(table), fmt.Sprintf(":%04X 01 ", number))
 }
 
-// Two built-in sidecars carry concurrent HTTP/1.1 requests on one connection, and the application cannot tell.
+// Two built-in sidecars carry concurrent HTTP/1.1 reads on few connections, and the application cannot tell. One that is silent
+// is passed over until it has answered a probe, so there can be more than one.
 func TestSidecars_ConcurrentRequests(t *testing.T) {
 	if _, err := os.Stat("/proc/net/tcp"); err != nil {
 		t.Skip("SKIP: requires Linux")
@@ -57,8 +58,16 @@ func TestSidecars_ConcurrentRequests(t *testing.T) {
 			go func() { responses <- get(listen, "api/held") }()
 		}
 		u.until("the requests", func() bool { return arrived.Load() == clients+1 })
-		if n, shares := u.connectionsTo(port), e == (engines{builtin, builtin}); shares && n > 2 || !shares && n < clients {
+		if n, shares := u.connectionsTo(port), e == (engines{builtin, builtin}); shares && n > clients/4 || !shares && n < clients {
 			u.t.Errorf("the sidecars have %d connections", n)
+		}
+		before := u.connectionsTo(port)
+		for n := range int64(clients) { // a connection that fails must not take many writes with it
+			fmt.Fprint(u.dialTCP(listen), "POST /held HTTP/1.1\r\nHost: api\r\nContent-Length: 0\r\n\r\n")
+			u.until("the writes", func() bool { return arrived.Load() == clients+n+2 })
+		}
+		if n := u.connectionsTo(port) - before; n < clients-1 {
+			u.t.Errorf("the writes have opened %d connections", n)
 		}
 		close(release)
 		for range clients {

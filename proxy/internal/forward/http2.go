@@ -41,10 +41,11 @@ func (a *attempt) sendHTTP2() error {
 
 func unusual(r *message.Request) bool { return len(r.Target)+r.Header.Size() > unusualHeaderBytes }
 
-// suitsSharing reports whether a request arrives the same over HTTP/2 as over HTTP/1.1, and is sent in one piece.
+// suitsSharing reports whether a request arrives the same over HTTP/2 as over HTTP/1.1, and may be repeated. A shared connection
+// that fails takes many requests with it.
 func suitsSharing(r *message.Request) bool {
-	_, whole := r.Body.(message.Bytes)
-	return (whole || r.Body == nil) && r.Upgrade == "" && r.Offer == "" && !unusual(r) && !logsIn(r.Header)
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return reads && r.Body == nil && r.Upgrade == "" && r.Offer == "" && !unusual(r) && !logsIn(r.Header)
 }
 
 func (a *attempt) reserve() (err error) {

@@ -18,6 +18,8 @@ const (
 	assumedStreams = 100
 	// probeTimeout is the time without an answer to a probe after which a connection gets no further requests.
 	probeTimeout = 3 * time.Second
+	// silenceTime is how long a sidecar may send nothing after a request, beyond the round trip, before it must answer a probe.
+	silenceTime = 100 * time.Millisecond
 	// holdTime is how long a backend that has responded early has to read an upload. Some discard it if the connection closes.
 	holdTime = 10 * time.Second
 )
@@ -102,7 +104,24 @@ const (
 )
 
 func (b *Backend) meets(need Need) bool {
-	return need == Any || b.sendWindow > 0 && (need != Idle || b.users == 0) && (b.probed.IsZero() || need == Own && b.users > 0)
+	if need == Any {
+		return true
+	}
+	if !b.asked.IsZero() && time.Since(b.asked) >= silenceTime+b.roundTrip {
+		if b.probed.IsZero() {
+			b.probe()
+		}
+		return false
+	}
+	return b.sendWindow > 0 && (need != Idle || b.users == 0) && (b.probed.IsZero() || need == Own && b.users > 0)
+}
+
+// StandIn declares that the streams take the place of HTTP/1.1 connections to a nearby sidecar, and must fail no more often
+// than those. The connection then gets no requests while it is silent, and its windows never depend on the budget.
+func (b *Backend) StandIn() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.standsIn = true
 }
 
 // Reserve returns a stream, which must be closed, or nil if the connection has no room for one.

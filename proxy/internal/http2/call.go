@@ -69,6 +69,9 @@ func (c *Call) Send(urlScheme string, r *message.Request, body message.Body) err
 	c.bodiless, c.grpc, c.tunnel = r.Method == http.MethodHead, body != nil && r.IsGRPC(), r.Upgrade != ""
 	c.begin(b.lastID + 1 + b.lastID%2)
 	c.writeFields(pseudo, length, r.Header, body == nil)
+	if b.standsIn && b.asked.IsZero() {
+		b.asked = time.Now()
+	}
 	whole, inline := body.(message.Bytes)
 	if inline && int64(len(whole)) <= min(c.sendWindow, b.sendWindow, maxFrameBytes) {
 		c.writeFrame(whole, true)

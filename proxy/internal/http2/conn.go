@@ -82,6 +82,9 @@ type conn struct {
 	idle time.Duration
 	// final is set once no further stream is accepted.
 	final bool
+	// standsIn is set by Backend.StandIn. With it, asked is the time of the first request since the last frame of the peer.
+	standsIn bool
+	asked    time.Time
 	// heldUntil is the time before which a drained connection stays open.
 	heldUntil time.Time
 	// err is set once the connection has ended, though it may still send what it has queued.

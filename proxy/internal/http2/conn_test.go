@@ -185,6 +185,27 @@ func TestConnectionThatStopsAnsweringGetsNoRequests(t *testing.T) {
 	})
 }
 
+func TestSilentSidecarGetsNoRequests(t *testing.T) {
+	run(t, func(r *rig) {
+		p, b := r.rawBackend(0)
+		b.StandIn()
+		_ = errors.Join(p.listen().WriteSettings(), p.WriteSettingsAck())
+		synctest.Wait()
+		for _, answers := range []bool{true, false} {
+			defer r.send(b, "/slow", nil).Close()
+			time.Sleep(silenceTime / 2)
+			b.Reserve(Own).Close()
+			time.Sleep(silenceTime)
+			equal(r, "stream after a silence", b.Reserve(Own), nil)
+			if answers {
+				_ = p.WriteSettingsAck()
+			}
+			time.Sleep(2 * probeTimeout)
+			equal(r, "draining", b.Draining(), !answers)
+		}
+	})
+}
+
 func TestBackendHasTimeToReadAcceptedUpload(t *testing.T) {
 	for status, held := range map[string]bool{"200": false, "202": true} {
 		run(t, func(r *rig) {

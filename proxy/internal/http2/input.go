@@ -181,6 +181,7 @@ func (c *conn) apply(h wire.FrameHeader, f wire.Frame, data []byte) (err error) 
 	}
 	c.touch()
 	c.noise++
+	c.asked = time.Time{}
 	switch h.Type {
 	case wire.FrameData:
 		err = c.receiveData(h, data)

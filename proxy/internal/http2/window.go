@@ -117,7 +117,7 @@ func (s *stream) consumed(bytes int64) {
 		s.since = time.Now()
 	}
 	s.taken += bytes
-	if s.taken >= s.size-s.size/4 { // less than what arrives in a round trip if the window is the limit
+	if s.taken >= s.size-s.size/4 && !s.conn.standsIn { // less than what arrives in a round trip if the window is the limit
 		s.resize()
 	}
 	if s.owed >= max(s.size/8, maxFrameBytes) {

@@ -61,6 +61,31 @@ func TestWindowFollowsItsReader(t *testing.T) {
 	})
 }
 
+func TestPausedDownloadFromSidecarNeedsNoBudget(t *testing.T) {
+	run(t, func(r *rig) {
+		const size = 32 << 20
+		r.serve = func(*message.Request) *message.Response { return respondWith(newZeros(size)) }
+		b := r.connect(2 * time.Millisecond)
+		b.StandIn()
+		call := r.send(b, "/", nil)
+		defer call.Close()
+		var res message.Response
+		equal(r, "error", call.Receive(&res), nil)
+		for read := 0; read < size/2; {
+			piece, err := res.Body.Next()
+			if err != nil {
+				r.Fatal(err)
+			}
+			read += len(piece)
+		}
+		borrowed.Add(budgetBytes + reserveBytes)
+		defer borrowed.Add(-budgetBytes - reserveBytes)
+		time.Sleep(time.Minute)
+		inspect(&b.conn, func() { equal(r, "holds at most its first window", call.held <= freeWindow, true) })
+		equal(r, "error of the download", copyBody(io.Discard, res.Body), nil)
+	})
+}
+
 func TestUnreadStreamsDoNotBlockTheirConnection(t *testing.T) {
 	run(t, func(r *rig) {
 		r.serve = func(q *message.Request) *message.Response {

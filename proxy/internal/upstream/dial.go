@@ -23,7 +23,8 @@ import (
 const (
 	tcpUserTimeout = 18
 	tcpRTOMax      = 44
-	// rtoMaxMillis makes the kernel give up on a vanished host after about 20 s, as in Envoy's bootstrap.
+	// rtoMaxMillis makes the kernel give up on a vanished host after about 20 s, as in Envoy's bootstrap. With a user timeout,
+	// it lets a connection resume after an outage. The next retransmission could otherwise be due after that timeout.
 	rtoMaxMillis = 1500
 )
 
@@ -144,9 +145,8 @@ func (o *connOptions) control(_, _ string, raw syscall.RawConn) error {
 	err := raw.Control(func(fd uintptr) {
 		if o.userTimeout != 0 {
 			optionErr = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, o.userTimeout)
-		} else {
-			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpRTOMax, rtoMaxMillis) // requires Linux 6.15
 		}
+		_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpRTOMax, rtoMaxMillis) // requires Linux 6.15
 	})
 	return cmp.Or(err, optionErr)
 }

@@ -20,6 +20,10 @@ func TestDial_SocketOptions(t *testing.T) {
 				for n, option := range []int{syscall.TCP_KEEPIDLE, syscall.TCP_KEEPINTVL, syscall.TCP_KEEPCNT, tcpUserTimeout} {
 					got[n] = must(syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, option))
 				}
+				millis, err := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpRTOMax)
+				if err == nil { // it requires Linux 6.15
+					equal(t, "longest pause between retransmissions", millis, 1500)
+				}
 			}))
 			ok(t, conn.Close())
 			return got

@@ -188,6 +188,9 @@ func (p *pool) dialHTTP2(ctx context.Context, want Claim, limit int) (*http2.Cal
 	m := &multiplexed{Conn: conn, direct: rawio.Direct(conn.Conn)}
 	m.detach = context.AfterFunc(p.endpoint.cluster.set.tasks.ctx, conn.abort)
 	m.client = http2.NewBackend(m, p.target.options.idleTimeout, limit, m)
+	if p.target.mayShare {
+		m.client.StandIn()
+	}
 	p.endpoint.cluster.set.multiplexed.Store(m, nil)
 	stream := m.client.Reserve(http2.Any)
 	if conn.closed.Load() {

@@ -11,10 +11,10 @@ import (
 const SidecarProtocol = "supercluster-sidecar"
 
 // mayShare reports whether the HTTP/1.1 requests for a member may use HTTP/2 if that has a built-in sidecar. A mesh gateway
-// balances by connection, so it would send all of them to one instance.
+// balances by connection, so it would send all of them to one instance. In another region, a stream's window would slow downloads.
 func (s *Set) mayShare(cfg *config, via *transport, m *member) bool {
 	return s.InMesh && via.mutual && via.tunnel == nil && via.proxyVersion == 0 && m.locality.subZone == "" &&
-		!cfg.options.http2 && !cfg.options.private
+		m.locality.region == s.Region && !cfg.options.http2 && !cfg.options.private
 }
 
 // Shares reports whether a client's request to an HTTP/1.1 cluster can use Stream. That is known once the endpoint has had a connection.

@@ -41,6 +41,8 @@ type Set struct {
 	Failures *failures.Log
 	// InMesh makes connections to the instances of services behave as with WatchPeer. It must be set before the first cluster.
 	InMesh bool
+	// Region is that of the proxy. It must be set before the first cluster too.
+	Region string
 	// Relays is set for a mesh gateway. It forwards the mutual TLS of its callers, so it adds none to reach the mesh.
 	Relays bool
 	// Withheld, if set, says why some instances of a cluster are not among its endpoints. Each text starts with an address.
