@@ -14,7 +14,7 @@ RELEASE_FLAGS = -trimpath -buildvcs=false -pgo="$(PGO)"
 CHAOS = CGO_ENABLED=0 go run $(RELEASE_FLAGS) ./chaos
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint format-check vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-survival chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots docs race lint format-check vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-survival chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -141,6 +141,9 @@ ui-check: ## lint and type-check the web UI, and fail when ui/dist is stale
 
 screenshots: tools build ## regenerate the screenshots in docs/images
 	tools/ui.sh screenshots
+
+docs: ## build the manual as a searchable site in .generate/docs/site, and fail on a broken link (requires Python and npm)
+	@tools/docs.sh
 
 vulncheck: ## check the dependencies against the Go vulnerability database (requires internet access)
 	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...

@@ -48,6 +48,7 @@ counts             | many watchers, leases, endpoints and imports    | tier-coun
 fuzz               | fuzz targets in packages a to l, 30 s each      | fuzz FUZZTIME=30s FUZZ=^[a-l]  | [a-l].*\.go$ tools/fuzz.sh
 fuzz-rest          | the other fuzz targets, likewise                | fuzz FUZZTIME=30s FUZZ=^[^a-l] | [^a-l].*\.go$ tools/fuzz.sh
 ui                 | all browser tests                               | test-ui              | ui/ api/ cmd/supercluster/demo/ tools/ui.sh
+docs               | the site of the manual, and its links           | docs                 | docs/ .*\.md$ tools/docs
 clients            | the client libraries and their scenarios        | test-clients         | client/ api/ internal/protocol/batch/ internal/global/ tools/clients.sh
 clients-released   | those of 0.4.0, against the current server      | test-clients-released | $apis tools/clients.sh
 clients-older      | those of 0.3.0, likewise                        | test-clients-released RELEASE=5ca196e | $apis tools/clients.sh
