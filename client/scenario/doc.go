@@ -3,5 +3,5 @@
 //
 // Each library runs in a driver process that uses only its public API. Every scenario sends the
 // same commands to all drivers, and compares the values that they report with those that were
-// written. docs/reference/client-libraries.md describes how to run the suite.
+// written. test/README.md describes how to run the suite.
 package scenario
