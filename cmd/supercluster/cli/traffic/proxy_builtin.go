@@ -177,7 +177,7 @@ func (b *builtinRun) serve(ctx context.Context, source proxy.Source) error {
 	if b.region != nil {
 		c.Files, c.FallBack, c.AddressDir = b.region, b.fallBack, b.engine.dataDir
 	}
-	err := proxy.Run(ctx, c)
+	err := b.envoy.withFlag(proxy.Run(ctx, c))
 	select {
 	case <-b.signals.force:
 		return cli.ExitCode{Code: exitInterrupted, Err: err}

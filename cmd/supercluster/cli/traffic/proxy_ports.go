@@ -47,9 +47,7 @@ func (o *envoyOptions) checkPorts(in *pb.Instance) error {
 		return err
 	}
 	ports = append(ports, o.redirectPorts()...)
-	if admin, err := netip.ParseAddrPort(strings.Replace(o.Admin, "localhost:", "127.0.0.1:", 1)); err == nil && admin.Port() != 0 {
-		ports = append(ports, boundPort{"--admin", admin})
-	}
+	ports = append(ports, o.adminPort()...)
 	inbound, err := o.instancePorts(in)
 	if err != nil {
 		return err
@@ -77,7 +75,12 @@ func (o *envoyOptions) checkFree(ctx context.Context, in *pb.Instance) error {
 	if in.GetSidecarPort() != 0 {
 		ports = append(ports, inbound[0])
 	}
-	for _, p := range append(ports, o.redirectPorts()...) {
+	return checkFree(ctx, append(ports, o.redirectPorts()...))
+}
+
+// checkFree fails if one of the ports cannot be opened.
+func checkFree(ctx context.Context, ports []boundPort) error {
+	for _, p := range ports {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", p.addr.String())
 		switch {
 		case err == nil:
@@ -90,6 +93,34 @@ func (o *envoyOptions) checkFree(ctx context.Context, in *pb.Instance) error {
 		}
 	}
 	return nil
+}
+
+// adminPort returns the port of --admin, unless the system chooses it.
+func (o *envoyOptions) adminPort() []boundPort {
+	admin, err := netip.ParseAddrPort(strings.Replace(o.Admin, "localhost:", "127.0.0.1:", 1))
+	if err != nil || admin.Port() == 0 {
+		return nil
+	}
+	return []boundPort{{"--admin", admin}}
+}
+
+// withFlag adds the flag to the error about a port that the built-in proxy cannot open. It returns other errors as they are.
+func (o *envoyOptions) withFlag(err error) error {
+	failed, ok := errors.AsType[*net.OpError](err)
+	if !ok || failed.Op != "listen" {
+		return err
+	}
+	at, ok := failed.Addr.(*net.TCPAddr)
+	if !ok {
+		return err
+	}
+	ports, _ := o.outboundPorts() // the flags were validated
+	for _, p := range slices.Concat(ports, o.adminPort(), o.redirectPorts()) {
+		if p.overlaps(boundPort{addr: at.AddrPort()}) {
+			return fmt.Errorf("%s: %w", p.owner, err)
+		}
+	}
+	return err
 }
 
 // redirectPorts returns the ports that a transparent sidecar reserves on all addresses.

@@ -169,6 +169,9 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 		return err
 	}
 	c.Sidecar, c.Mesh, c.Transparent = r.envoy.Role == "sidecar", r.envoy.Service != "", r.envoy.Transparent
+	if err := checkFree(ctx, r.envoy.adminPort()); err != nil {
+		return cli.ExitCode{Code: 1, Err: err} // the code with which Envoy would exit
+	}
 	if c.Mesh {
 		if err := r.envoy.checkFree(ctx, r.instance); err != nil {
 			return err
