@@ -35,6 +35,7 @@ func (api *API) warnOfItems(ctx context.Context, v *registry.View, items []accep
 		overlaps[in] = ir.OverlapsOf(some, routesOf(v, in))
 	}
 	ofVersions := api.versionWarner(ctx, v)
+	warned := map[registry.ServiceKey]bool{}
 	start := time.Now()
 	deadline, limited := ctx.Deadline()
 	for _, x := range items {
@@ -47,6 +48,11 @@ func (api *API) warnOfItems(ctx context.Context, v *registry.View, items []accep
 		}
 		switch m := x.Message.(type) {
 		case *pb.Instance:
+			k := registry.ServiceOf(m.GetTenant(), m.GetNamespace(), m.GetService())
+			if s, ok := v.Service(k); ok && !warned[k] {
+				x.result.Warnings = ir.ProtocolWarning(s, m, m.GetChecks())
+				warned[k] = len(x.result.Warnings) > 0
+			}
 			continue
 		case *pb.Route:
 			x.result.Warnings = api.routeWarnings(ctx, v, m, overlaps[x.NamespaceKey])

@@ -21,12 +21,14 @@ func BackendWarnings(v *registry.View, record any) (all []string) {
 		}
 		return Bounded(append(all, headerGaps(v, m, nil)...))
 	case *pb.Route:
-		return Bounded(connectionGaps(v, registry.NamespaceOf(m.GetTenant(), m.GetNamespace()), slices.Concat(m.GetBackends(), mirrorBackends(m))))
+		all = connectionGaps(v, registry.NamespaceOf(m.GetTenant(), m.GetNamespace()), slices.Concat(m.GetBackends(), mirrorBackends(m)))
+		return Bounded(append(all, routeProtocolGaps(v, m)...))
 	case *pb.Service:
 		k := registry.ServiceOf(m.GetTenant(), m.GetNamespace(), m.GetName())
 		if m.GetTls() != nil {
 			all = replacedConnections(v, k)
 		}
+		all = append(all, protocolGaps(v, k)...)
 		if m.GetProxyProtocol() == pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
 			return Bounded(all)
 		}

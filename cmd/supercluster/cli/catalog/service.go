@@ -130,6 +130,7 @@ func registerInstance(a *cli.App, cmd *cobra.Command, service string, r *registr
 		if err != nil {
 			return err
 		}
+		warnOfProtocol(ctx, a, c, in)
 		return a.Print(answer, func(t *cli.Table) {
 			got := answer.GetInstance()
 			t.Note("registered %s/%s at %s, revision %d", service, got.GetId(), hostPort(got.GetAddress(), got.GetPort()), answer.GetHeader().GetRevision())
