@@ -2,6 +2,7 @@ package resource
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/registry/rbac"
+	"supercluster/xds/wording"
 )
 
 // kindHeaders are the columns that the list of a kind shows after the name. kindCells fills them.
@@ -45,6 +47,33 @@ func kindCells(r *pb.Resource) []string {
 		return []string{fmt.Sprint(status.GetVersion()), shortList(status.GetFields())}
 	default:
 		return nil
+	}
+}
+
+// routeHeaders are the last columns of the list of routes, because scripts read the others by their position.
+var routeHeaders = []string{"HOSTS", "PATH", "DESTINATION"}
+
+// withRouteCells fills the routeHeaders of a row, unless route is nil.
+func withRouteCells(row []string, route *pb.Route) []string {
+	if route == nil {
+		return row
+	}
+	row[len(row)-1] = cli.OrDash(row[len(row)-1]) // an empty message would shift the fields that follow
+	return append(row, cli.OrDash(shortList(route.GetHosts())), wording.Matched(route), wording.GoesTo(route))
+}
+
+// noteUndefined names the services that the list of definitions omits, because they only have instances.
+func noteUndefined(ctx context.Context, a *cli.App, c *cli.Client, prefix string) {
+	request := &pb.ListServicesRequest{Tenant: c.Tenant, Namespace: c.Namespace, NameContains: prefix, PageSize: cli.PageSize}
+	r, _ := c.Registry.ListServices(ctx, request) // an error only costs the note
+	var names []string
+	for _, s := range r.GetServices() {
+		if !s.GetDefined() && strings.HasPrefix(s.GetName(), prefix) {
+			names = append(names, s.GetName())
+		}
+	}
+	if len(names) > 0 {
+		a.Remark("this list omits services without a definition (%s); `supercluster service list` shows all services", shortList(names))
 	}
 }
 

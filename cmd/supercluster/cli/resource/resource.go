@@ -138,11 +138,17 @@ func listResources(ctx context.Context, a *cli.App, c *cli.Client, kind, prefix 
 	if len(all) == 0 && prefix != "" {
 		a.Remark("warning: no %s starts with %q", cli.KindName(kind), prefix)
 	}
+	if cli.KindName(kind) == "service" && a.Flags.Output == cli.OutputTable {
+		noteUndefined(ctx, a, c, prefix)
+	}
 	return header, cli.PrintList(a, all, func(t *cli.Table) {
 		t.Header = []string{"NAME", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
 		t.Header = slices.Insert(t.Header, 1, kindHeaders[cli.KindName(kind)]...)
+		if cli.KindName(kind) == "route" {
+			t.Header = append(t.Header, routeHeaders...)
+		}
 		for _, r := range all {
-			t.Add(slices.Insert(resourceRow(r), 1, kindCells(r)...)...)
+			t.Add(withRouteCells(slices.Insert(resourceRow(r), 1, kindCells(r)...), r.GetRoute())...)
 		}
 	})
 }
