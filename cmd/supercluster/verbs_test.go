@@ -17,7 +17,7 @@ import (
 
 func TestHelp_StartsWithExamples(t *testing.T) {
 	var out bytes.Buffer
-	run(t.Context(), []string{"--help"}, nil, &out, &out)
+	run(t.Context(), []string{"help", "--all"}, nil, &out, &out)
 	if _, rest, _ := strings.Cut(out.String(), "Examples:"); !strings.Contains(rest, "Exit codes") {
 		t.Errorf("the exit codes do not follow the examples:\n%s", out.String())
 	}

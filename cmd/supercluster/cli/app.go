@@ -134,6 +134,7 @@ func addBuiltins(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {
 		help.Args = knownTopic
+		shortenHelp(root, help)
 	}
 }
 
@@ -208,10 +209,16 @@ func UnknownCommand(cmd *cobra.Command, args []string) error {
 	if form := workingForm(cmd, args); form != "" {
 		return e.WithHint("use `%s`", form)
 	}
+	if hint := deeperHint(cmd, args); hint != "" {
+		return e.WithHint("%s", hint)
+	}
 	if near := config.Nearest(args[0], known); near != "" {
 		return e.WithHint("did you mean %q?", near)
 	}
-	return e.WithHint("run `%s --help` to list the commands", cmd.CommandPath())
+	if near := config.Nearest(args[0], mapped(descendants(cmd), (*cobra.Command).Name)); near != "" {
+		return e.WithHint("%s", deeperHint(cmd, append([]string{near}, args[1:]...)))
+	}
+	return e.WithHint("run `%s` to list the commands", listCommand(cmd))
 }
 
 // Args requires between least and most arguments. A negative most means no limit.

@@ -16,6 +16,10 @@ import (
 // checkFlags runs before every command. It rejects flags that the command would ignore, and values
 // that it would take for "not given" or for something else.
 func (a *App) checkFlags(cmd *cobra.Command, args []string) error {
+	if cmd.Name() == cobra.ShellCompRequestCmd {
+		a.addCompletions(cmd.Root())
+		return nil
+	}
 	a.timeoutGiven = FlagIsSet(cmd, "timeout")
 	err := checkTokenFlags(cmd)
 	cmd.Flags().Visit(func(f *pflag.Flag) {

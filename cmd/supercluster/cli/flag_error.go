@@ -16,6 +16,11 @@ import (
 
 // flagError says in plain words what is wrong with a flag of any command: pflag says it in those of Go's own parsers.
 func flagError(cmd *cobra.Command, err error) error {
+	if given := cmd.Flags().Args(); cmd.HasSubCommands() && len(given) > 0 { // the flag may be one of the command that was meant
+		if unknown := cmd.ValidateArgs(given); unknown != nil {
+			return unknown
+		}
+	}
 	e := flagFault(err)
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "" {

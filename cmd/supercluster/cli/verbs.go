@@ -84,3 +84,44 @@ func nounFirst(parent *cobra.Command, verb, noun string) string {
 	}
 	return ""
 }
+
+// descendants returns the commands below the subcommands of a command.
+func descendants(cmd *cobra.Command) (all []*cobra.Command) {
+	for _, child := range cmd.Commands() {
+		all = append(append(all, child.Commands()...), descendants(child)...)
+	}
+	return all
+}
+
+// deeperHint names the commands further below cmd that are called args[0], or returns "". It prefers those whose parent is
+// named by the next argument, as in `create token`, and then those that accept the remaining arguments.
+func deeperHint(cmd *cobra.Command, args []string) string {
+	const shown = 3
+	found := slices.DeleteFunc(descendants(cmd), func(c *cobra.Command) bool { return c.Name() != args[0] && !c.HasAlias(args[0]) })
+	for _, fits := range []func(*cobra.Command) bool{
+		func(c *cobra.Command) bool {
+			return len(args) > 1 && strings.TrimSuffix(KindName(args[1]), "s") == strings.TrimSuffix(c.Parent().Name(), "s")
+		},
+		func(c *cobra.Command) bool { return c.HasSubCommands() || c.ValidateArgs(args[1:]) == nil },
+	} {
+		if len(args) > 1 && slices.ContainsFunc(found, fits) {
+			found = slices.DeleteFunc(found, func(c *cobra.Command) bool { return !fits(c) })
+		}
+	}
+	paths := mapped(found, func(c *cobra.Command) string { return "`" + c.CommandPath() + "`" })
+	switch {
+	case len(paths) == 0:
+		return ""
+	case len(paths) > shown:
+		return "it is a subcommand of several commands, as in " + paths[0] + "; run `" + listCommand(cmd) + "` to list the commands"
+	}
+	return "did you mean " + strings.Join(paths, " or ") + "?"
+}
+
+// listCommand returns the command line that lists all subcommands of a command.
+func listCommand(cmd *cobra.Command) string {
+	if !cmd.HasParent() {
+		return cmd.Name() + " help --all"
+	}
+	return cmd.CommandPath() + " --help"
+}
