@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -24,6 +23,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 )
 
 // otlpSink sends entries as OTLP log records over gRPC. It does not use the OpenTelemetry SDK, whose
@@ -84,7 +84,7 @@ func parseHeaders(text string) (metadata.MD, error) {
 func collectorTLS(env func(string) string) (credentials.TransportCredentials, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if path := env("CERTIFICATE"); path != "" {
-		pem, err := os.ReadFile(path)
+		pem, err := inputfile.Read(path)
 		if err != nil {
 			return nil, err
 		}
@@ -93,7 +93,7 @@ func collectorTLS(env func(string) string) (credentials.TransportCredentials, er
 		}
 	}
 	if path := env("CLIENT_CERTIFICATE"); path != "" {
-		pair, err := tls.LoadX509KeyPair(path, env("CLIENT_KEY"))
+		pair, err := inputfile.KeyPair(path, env("CLIENT_KEY"))
 		if err != nil {
 			return nil, err
 		}

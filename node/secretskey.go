@@ -10,6 +10,7 @@ import (
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/config"
 	"supercluster/region"
 	"supercluster/region/record"
@@ -34,7 +35,7 @@ func loadKeyFile(setting, path string) (*envelope.Key, error) {
 	if mode := info.Mode().Perm(); mode&0o007 != 0 {
 		return nil, fault.New(fault.Invalid, "%s %s has mode %04o, so every user of this machine can access it", setting, path, mode).WithHint("chmod 600 %s", path)
 	}
-	text, err := os.ReadFile(path)
+	text, err := inputfile.Read(path)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "cannot read %s %s", setting, path).WithHint("check that it is a file that the server's user can read")
 	}

@@ -20,6 +20,7 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/client"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/lazy"
 	"supercluster/internal/base/syntax"
 	"supercluster/internal/global/failover"
@@ -167,8 +168,8 @@ func readToken(flag, path, otherwise string) (string, error) {
 	if path == "" {
 		return otherwise, nil
 	}
-	text, err := os.ReadFile(path)
-	if e, ok := err.(*os.PathError); ok { //nolint:errorlint // ReadFile does not wrap it
+	text, err := inputfile.Read(path)
+	if e, ok := err.(*os.PathError); ok { //nolint:errorlint // Read does not wrap it
 		err = e.Err
 	}
 	if err == nil {

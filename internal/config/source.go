@@ -2,11 +2,11 @@ package config
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 )
 
 // Sources says where values come from besides the defaults.
@@ -30,7 +30,7 @@ func Load(src Sources) (s Server, warnings []string, err error) {
 		if err != nil {
 			return s, nil, err
 		}
-		data, err := os.ReadFile(path)
+		data, err := inputfile.Read(path)
 		if err != nil {
 			return s, nil, fault.Wrap(fault.Invalid, err, "cannot read the configuration file %s", path)
 		}

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/syntax"
 	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
@@ -157,7 +158,7 @@ func (a *App) readContexts() (contexts, error) {
 	if err != nil {
 		return file, nil // no place, no contexts
 	}
-	data, err := os.ReadFile(path)
+	data, err := inputfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return file, nil
 	}

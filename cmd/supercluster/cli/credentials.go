@@ -14,6 +14,7 @@ import (
 
 	"supercluster/client"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/syntax"
 )
 
@@ -211,7 +212,7 @@ func (a *App) readCredentials() (credentials, error) {
 	if err != nil {
 		return file, nil // without a home directory, nothing is saved
 	}
-	data, err := os.ReadFile(path)
+	data, err := inputfile.Read(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return file, nil

@@ -1,16 +1,14 @@
 package cli
 
 import (
-	"io"
+	"errors"
 	"os"
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/syntax"
 )
-
-// maxInput bounds what is read from a file or the standard input: a megabyte of value and room for syntax.
-const maxInput = 16 << 20
 
 // ReadFile reads a file of at most 16 MiB, or the standard input for -.
 func (a *App) ReadFile(file string) ([]byte, error) {
@@ -29,12 +27,12 @@ func (a *App) ReadFile(file string) ([]byte, error) {
 	} else if err := a.ClaimInput(); err != nil {
 		return nil, err
 	}
-	data, err := io.ReadAll(io.LimitReader(in, maxInput+1))
+	data, err := inputfile.ReadAll(in)
+	if errors.Is(err, inputfile.ErrTooLarge) {
+		return nil, fault.New(fault.TooLarge, "%s is larger than %s", file, fault.Size(inputfile.MaxBytes))
+	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "cannot read %s", file)
-	}
-	if len(data) > maxInput {
-		return nil, fault.New(fault.TooLarge, "%s is larger than %s", file, fault.Size(maxInput))
 	}
 	return data, nil
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/certs/pemtext"
 )
 
@@ -73,7 +74,7 @@ func readAuthorities(directory string) (all []byte, _ error) {
 
 // readPEM reads a PEM file as editors save it.
 func readPEM(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
+	data, err := inputfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

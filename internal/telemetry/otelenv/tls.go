@@ -6,7 +6,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"io/fs"
-	"os"
+
+	"supercluster/internal/base/inputfile"
 )
 
 // tls returns the TLS configuration from the files that can be used, and whether all of them can.
@@ -64,7 +65,7 @@ func loadPair(certPath, keyPath string) (*tls.Certificate, error) {
 
 // readPEM omits the path from its error, because the variable may hold a key instead of a path.
 func readPEM(path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+	text, err := inputfile.Read(path)
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, errors.New("cannot read the file: " + failed.Err.Error())
 	}

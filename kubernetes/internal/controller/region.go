@@ -3,7 +3,6 @@ package controller
 import (
 	"cmp"
 	"context"
-	"os"
 	"path"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/certs/tlsfiles"
 )
 
@@ -50,7 +50,7 @@ func newRegion(s *settings) *region {
 // connect creates the client, or replaces it if the CA file has changed.
 func (r *region) connect() error {
 	s, old := r.settings, r.current.Load()
-	ca, err := os.ReadFile(s.files.CA)
+	ca, err := inputfile.Read(s.files.CA)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "cannot read the CA of the servers")
 	}

@@ -1,9 +1,9 @@
 package config
 
 import (
-	"os"
 	"strings"
 
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/mesh/xdsconn"
 )
 
@@ -20,7 +20,7 @@ func (s *Source) token() (string, error) {
 	case t.Value != "":
 		return t.Value, nil
 	default:
-		text, err := os.ReadFile(t.File)
+		text, err := inputfile.Read(t.File)
 		return strings.Trim(string(text), "\ufeff \t\r\n"), err
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/retry"
 	"supercluster/registry/discovery"
 	"supercluster/registry/discovery/httpsource"
@@ -138,7 +139,7 @@ func (p *provider) inCluster(s httpsource.Settings) (httpsource.Settings, error)
 }
 
 func (p *provider) accountFile(name string) ([]byte, error) {
-	data, err := os.ReadFile(filepath.Join(p.accountDir, name))
+	data, err := inputfile.Read(filepath.Join(p.accountDir, name))
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "cannot read the pod's service account: %v", err).
 			WithHint("set automountServiceAccountToken on the pods of the servers")

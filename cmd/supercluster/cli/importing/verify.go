@@ -11,6 +11,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/migrate/verify"
 )
 
@@ -145,7 +146,7 @@ func (v *verifyFlags) configureTLS(a *cli.App, cmd *cobra.Command) error {
 		}
 	}
 	if v.cert != "" {
-		pair, err := tls.LoadX509KeyPair(v.cert, v.key)
+		pair, err := inputfile.KeyPair(v.cert, v.key)
 		if err != nil {
 			return fault.Wrap(fault.Invalid, err, "cannot load --tls-cert and --tls-key")
 		}

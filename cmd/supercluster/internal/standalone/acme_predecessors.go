@@ -2,7 +2,6 @@ package standalone
 
 import (
 	"cmp"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
@@ -16,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/certs/acmespec"
 	"supercluster/registry"
 	"supercluster/registry/policy"
@@ -37,7 +37,7 @@ type keyPair struct {
 
 // load reads the files of a pair.
 func (k keyPair) load() (_ keyPair, ok bool) {
-	pair, err := tls.LoadX509KeyPair(k.Certificate, cmp.Or(k.Key, k.Certificate))
+	pair, err := inputfile.KeyPair(k.Certificate, cmp.Or(k.Key, k.Certificate))
 	if err != nil {
 		return k, false
 	}

@@ -2,13 +2,13 @@ package standalone
 
 import (
 	"cmp"
-	"crypto/tls"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/policy"
@@ -131,7 +131,7 @@ func checkKeyPair(field, certificate, key string) error {
 	if certificate == "" {
 		return nil
 	}
-	if _, err := tls.LoadX509KeyPair(certificate, cmp.Or(key, certificate)); err != nil {
+	if _, err := inputfile.KeyPair(certificate, cmp.Or(key, certificate)); err != nil {
 		return fault.Field(field, "cannot load %s: %v", certificate, err)
 	}
 	return nil
