@@ -10,7 +10,7 @@ var guides = map[string][]string{
 	"config":          {"[Store application configuration](../../guides/configuration-store.md)", "[Config schemas](../../guides/config-schemas.md)"},
 	"consumer":        {"[Require API keys or JWTs](../../guides/api-keys-and-jwt.md)", "[Authentication](../../traffic/authentication.md)"},
 	"discovery":       {"[Follow another registry](../../migration/discovery.md)"},
-	"fault":           {"[Fault injection](../../traffic/fault-injection.md)", precedence},
+	"fault":           {"[Fault injection](../../traffic/resilience.md#fault-injection)", precedence},
 	"flag":            {"[Use feature flags](../../guides/feature-flags.md)", "[Flag evaluation](../flag-evaluation.md)"},
 	"frontend":        {"[Sidecars](../../traffic/sidecars.md)", "[Virtual addresses](../dns.md#virtual-addresses)"},
 	"gateway":         {"[Serve HTTPS](../../guides/https-gateway.md)", "[Gateways](../../traffic/gateways.md)", "[TLS](../../traffic/tls.md)"},

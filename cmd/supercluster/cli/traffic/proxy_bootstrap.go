@@ -50,7 +50,7 @@ command then asks no server. Give it the tenant, the namespace and the --service
 
 Static files, error pages from files and Unix sockets work only in the directories that --allow-path names.
 
-With --stats, an edge keeps fewer statistics and uses less CPU; see docs/traffic/performance.md.
+With --stats, an edge keeps fewer statistics and uses less CPU; see docs/traffic/proxies.md.
 
 With --mesh-gateway, Envoy passes connections from other regions to the sidecars of this region without decrypting
 them. To make other regions use it, register it as an instance of the service supercluster-mesh-gateway.`
