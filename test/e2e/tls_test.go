@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestTLS types every command of docs/guides/tls.md in an empty folder, with supercluster and Envoy on the path and no settings of an earlier day.
+// TestTLS types every command of docs/guides/tls.md in an empty folder, with supercluster on the path and no settings of an earlier day.
 func TestTLS(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
