@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"strings"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/proxy/internal/filter"
@@ -12,7 +13,7 @@ import (
 
 var errInjected = errors.New("a fault policy injected this status")
 
-// Fault builds the filter that delays and fails requests. The servers remove a fault that has expired.
+// Fault builds the filter that delays and fails requests. It ends by itself, because there may be no server to remove it.
 func Fault(p *pb.BuiltinPolicies, _ *filter.Scope) (filter.Filter, error) {
 	f := p.GetFault()
 	if f == nil {
@@ -28,9 +29,10 @@ func Fault(p *pb.BuiltinPolicies, _ *filter.Scope) (filter.Filter, error) {
 		}
 		return next(r)
 	}
+	expires, until := f.GetUntil() != nil, f.GetUntil().AsTime()
 	return func(r *message.Request, next filter.Next) *message.Response {
 		switch {
-		case rand.Float64() >= share:
+		case expires && !time.Now().Before(until), rand.Float64() >= share:
 			return next(r)
 		case delay <= 0:
 			return act(r, next)

@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -26,6 +27,15 @@ func TestFault_DelaysAndFailsTheSameRequests(t *testing.T) {
 		time.AfterFunc(time.Second, func() { r.Abort(message.ErrClientGone) })
 		equal(t, "status", chain(t, "fault {delay {seconds: 60}}", echo, Fault)(r).Status, message.StatusGone)
 		equal(t, "the delay for a client that leaves", time.Since(r.Start), time.Second)
+	})
+}
+
+func TestFault_ExpiresWithoutServers(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		serve := chain(t, fmt.Sprintf("fault {status: 503 until {seconds: %d}}", time.Now().Unix()+60), echo, Fault)
+		equal(t, "before", serve(request(t, nil)).Status, 503)
+		time.Sleep(time.Minute)
+		equal(t, "afterwards", serve(request(t, nil)).Status, 200)
 	})
 }
 
