@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	extprocv3 "github.com/envoyproxy/go-control-plane/envoy/service/ext_proc/v3"
@@ -34,14 +35,21 @@ func (c connectionServer) Process(stream extprocv3.ExternalProcessor_ProcessServ
 		return err
 	}
 	tenant := all[len(all)-1].rule.Tenant // of the most specific policy
+	counting, fail := ctx, func(err error) error { return err }
+	if wait, deny := denyAfter(ctx); deny {
+		var cancel context.CancelFunc
+		counting, cancel = context.WithTimeout(ctx, wait)
+		defer cancel()
+		fail = func(err error) error { return s.denyUncounted(stream, err) }
+	}
 	if s.streams.Full(tenant) {
-		return fault.New(fault.Busy, "this server has reached its limit of tracked connections for tenant %q", tenant)
+		return fail(fault.New(fault.Busy, "this server has reached its limit of tracked connections for tenant %q", tenant))
 	}
 	s.streams.Add(tenant, 1)
 	defer s.streams.Add(tenant, -1)
-	ok, err := s.connect(ctx, all)
+	ok, err := s.connect(counting, all)
 	if err != nil {
-		return err
+		return fail(err)
 	}
 	if !ok {
 		return stream.Send(tooManyConnections(ctx))
@@ -62,6 +70,24 @@ func (c connectionServer) Process(stream extprocv3.ExternalProcessor_ProcessServ
 	case <-s.stopping:
 	}
 	return nil // Envoy goes on with the request, if there is more of it
+}
+
+// denyAfter returns the time for counting a connection that must fail otherwise. It ends before Envoy gives up and allows the request.
+func denyAfter(ctx context.Context) (time.Duration, bool) {
+	timeout, err := time.ParseDuration(strings.Join(metadata.ValueFromIncomingContext(ctx, rule.DenyMetadata), ""))
+	return timeout * 4 / 5, err == nil
+}
+
+// denyUncounted responds with status 503. A server without a majority returns the error instead, so that Envoy tries another one.
+func (s *Service) denyUncounted(stream extprocv3.ExternalProcessor_ProcessServer, cause error) error {
+	if _, err := s.members(); err != nil {
+		return cause
+	}
+	return stream.Send(&extprocv3.ProcessingResponse{Response: &extprocv3.ProcessingResponse_ImmediateResponse{
+		ImmediateResponse: &extprocv3.ImmediateResponse{
+			Status: &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable}, Details: "connection_limit_error",
+		},
+	}})
 }
 
 // connectionsOf reads the limits of a stream from its metadata.

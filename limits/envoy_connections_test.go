@@ -35,3 +35,29 @@ func TestConnections_AFullTenantLeavesRoom(t *testing.T) {
 		})
 	}
 }
+
+// denyingStream is a briefStream of a policy with `on_error: deny`.
+type denyingStream struct {
+	briefStream
+	sent *extprocv3.ProcessingResponse
+}
+
+func (d *denyingStream) Context() context.Context {
+	about, _ := metadata.FromIncomingContext(d.briefStream.Context())
+	return metadata.NewIncomingContext(context.Background(), metadata.Join(about, metadata.Pairs(rule.DenyMetadata, "250ms")))
+}
+
+func (d *denyingStream) Send(r *extprocv3.ProcessingResponse) error {
+	d.sent = r
+	return nil
+}
+
+func TestConnections_AFullServerDenies(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, stream := newRegion(t).node(0), &denyingStream{}
+		s.streams.Add("acme", maxStreams)
+		if err := (connectionServer{s: s}).Process(stream); err != nil || stream.sent.GetImmediateResponse().GetStatus().GetCode() != 503 {
+			t.Errorf("got %v and %v, want status 503", stream.sent, err)
+		}
+	})
+}

@@ -2,6 +2,7 @@ package limits
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -94,6 +95,11 @@ func (s *Service) chargesOf(ctx context.Context, call *pb.RateCall) ([]charge, e
 		x, err := s.chargeOf(ctx, text, true, values...)
 		if err != nil {
 			return nil, err
+		}
+		if slices.Contains(x.rule.Plans, rule.ProbePlan) {
+			if _, err := s.members(); err != nil {
+				return nil, err
+			}
 		}
 		if x.cost = uint32(min(max(1, rate.GetCost().GetValue()), uint64(x.rule.Burst))); x.rule.IsFor(plan) {
 			all = append(all, x)

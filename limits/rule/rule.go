@@ -24,6 +24,10 @@ const (
 	KeySeparator = "#"
 	// StatusMetadata has the status for a request above a limit of connections, unless that is 429.
 	StatusMetadata = Metadata + "status"
+	// DenyMetadata is present if a connection that cannot be counted must fail. It has the duration for which the proxy waits.
+	DenyMetadata = Metadata + "deny"
+	// ProbePlan is the plan of a rate that counts nothing, and only fails if the server cannot count. No consumer has it.
+	ProbePlan = "?"
 )
 
 // maxText is more than the longest rule that a policy can have, in bytes.

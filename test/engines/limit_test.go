@@ -197,11 +197,15 @@ func TestEnvoy_LimitsWithoutServers(t *testing.T) {
 	r.Register(t, "web", runMirror(t))
 	r.limit(t, "allow", `scope: LIMIT_SCOPE_GLOBAL rates {requests: 1`+hourly+`} connections {max: 1}`)
 	r.limit(t, "deny", `scope: LIMIT_SCOPE_GLOBAL on_error: ON_ERROR_DENY rates {requests: 1000}`)
+	r.limit(t, "count", `scope: LIMIT_SCOPE_GLOBAL on_error: ON_ERROR_DENY timeout {seconds: 1} connections {max: 9}`)
 	r.limit(t, "both", globally+`rates {requests: 4`+hourly+`}`)
 	r.limit(t, "local", `target {kind: TARGET_KIND_ROUTE name: "both"} rates {requests: 13`+hourly+`}`)
 	s, dead := start(t, r), start(t, r)
 	e := readyEnvoy(t, s.address, dead.address)
 	dead.stop()
+	if res, _ := e.exchange("GET", "/count", ""); res.StatusCode != 200 || res.Header.Get("x-ratelimit-limit") != "" {
+		t.Errorf("with only a connection limit the client is told %s", told(res))
+	}
 	s.counting.slow.Store(true) // within the time-out
 	if res, _ := e.exchange("GET", "/both", ""); told(res) != "200 [4] [3] 0" {
 		t.Errorf("with local and global rates the client is told %s", told(res))
@@ -214,6 +218,9 @@ func TestEnvoy_LimitsWithoutServers(t *testing.T) {
 		allowed, _ := e.get("shop.example", "/allow")
 		if denied, _ := e.get("shop.example", "/deny"); allowed != 200 || denied != 503 {
 			t.Errorf("failure %d: %d with allow, %d with deny", n, allowed, denied)
+		}
+		if status, _ := e.get("shop.example", "/count"); status != 503 {
+			t.Errorf("failure %d: %d with deny and a connection limit", n, status)
 		}
 	}
 	if n := e.passes("/both") + e.passes("/both"); n < 2 || n > 13 { // it began anew if Envoy got its routes from the server that died first

@@ -19,8 +19,8 @@ func builtinLimits(p ir.Policies) *pb.BuiltinLimits {
 		return nil
 	}
 	out := &pb.BuiltinLimits{Local: builtinRates(p, false), Global: builtinRates(p, true), Status: limitStatus(p), Timeout: countingTime(p.Limit)}
+	out.DenyOnError = deniesOnError(p.Limit)
 	for _, level := range p.Limit.GetLevels() {
-		out.DenyOnError = out.GetDenyOnError() || level.GetOnError() == pb.OnError_ON_ERROR_DENY
 		if level.GetConnections() != nil {
 			out.Connections = append(out.Connections, builtinConnectionLimit(p, level))
 		}

@@ -95,7 +95,7 @@ func (r rate) keyForms() [][]keyPart {
 			}}})
 		}
 	}
-	if len(r.Plans) > 0 {
+	if len(r.Plans) > 0 && r.Plans[0] != rule.ProbePlan {
 		always = append(always, fromMetadata(rule.PlanEntry, noValue, authMetadata, r.who.plan))
 	}
 	if len(headers) == 0 {

@@ -82,7 +82,7 @@ func countingTime(all *pb.LimitLevels) *durationpb.Duration {
 func globalRates(of ir.Policies) []proto.Message {
 	all := of.Limit
 	var descriptors []*routev3.RateLimit
-	for _, r := range ratesIn(of, true) {
+	for _, r := range append(ratesIn(of, true), probeRates(all)...) {
 		descriptors = append(descriptors, r.descriptors(&routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_GenericKey_{
 			GenericKey: &routev3.RateLimit_Action_GenericKey{DescriptorKey: rule.Entry, DescriptorValue: r.String()},
 		}})...)
@@ -90,12 +90,26 @@ func globalRates(of ir.Policies) []proto.Message {
 	if len(descriptors) == 0 {
 		return nil
 	}
-	denies := func(p *pb.Limit) bool { return p.GetOnError() == pb.OnError_ON_ERROR_DENY }
 	return []proto.Message{&globalv3.RateLimit{
 		Domain: envoyconf.ServerName, RateLimits: descriptors, Timeout: countingTime(all), RateLimitedAsResourceExhausted: true, DisableXEnvoyRatelimitedHeader: true,
-		FailureModeDeny: slices.ContainsFunc(all.GetLevels(), denies), StatusOnError: &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
+		FailureModeDeny: deniesOnError(all), StatusOnError: &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
 		RateLimitService: &rlsconfigv3.RateLimitServiceConfig{GrpcService: countingServers(all), TransportApiVersion: corev3.ApiVersion_V3},
 	}}
+}
+
+func deniesOnError(all *pb.LimitLevels) bool {
+	return slices.ContainsFunc(all.GetLevels(), func(p *pb.Limit) bool { return p.GetOnError() == pb.OnError_ON_ERROR_DENY })
+}
+
+// probeRates returns a rate that counts nothing if connections must fail without servers. The filter for connections cannot fail them.
+func probeRates(all *pb.LimitLevels) []rate {
+	at := slices.IndexFunc(all.GetLevels(), func(p *pb.Limit) bool { return p.GetConnections() != nil })
+	if at < 0 || !deniesOnError(all) {
+		return nil
+	}
+	probe := ruleOf(all, all.GetLevels()[at], 1, nil)
+	probe.Requests, probe.Per, probe.Plans = 1, time.Second, []string{rule.ProbePlan}
+	return []rate{{Rule: probe}}
 }
 
 // connectionLimits returns the filter that holds a stream to a server while a request lasts, if a policy counts connections.
@@ -121,6 +135,10 @@ func connectionLimits(of ir.Policies) []proto.Message {
 	}
 	if status := connectionStatus(of); status != 0 {
 		servers.InitialMetadata = append(servers.InitialMetadata, &corev3.HeaderValue{Key: rule.StatusMetadata, Value: strconv.Itoa(int(status))})
+	}
+	if deniesOnError(all) {
+		wait := countingTime(all).AsDuration().String()
+		servers.InitialMetadata = append(servers.InitialMetadata, &corev3.HeaderValue{Key: rule.DenyMetadata, Value: wait})
 	}
 	return []proto.Message{&extprocv3.ExternalProcessor{
 		GrpcService: servers, MessageTimeout: countingTime(all), RouteCacheAction: extprocv3.ExternalProcessor_RETAIN,

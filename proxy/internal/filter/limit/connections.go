@@ -3,6 +3,7 @@ package limit
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -16,9 +17,10 @@ import (
 // connectionLimit limits the requests that are open at the same time in the region.
 type connectionLimit struct {
 	*pb.BuiltinConnectionLimit
-	set     *Set
-	tenant  string
-	timeout time.Duration // for the servers
+	set         *Set
+	tenant      string
+	timeout     time.Duration // for the servers
+	denyOnError bool
 }
 
 func (s *Set) connections(m *pb.BuiltinLimits, _ *filter.Scope) (chain filter.Filter, err error) {
@@ -31,7 +33,7 @@ func (s *Set) connections(m *pb.BuiltinLimits, _ *filter.Scope) (chain filter.Fi
 		if err != nil {
 			return nil, err
 		}
-		chain = then(chain, connectionLimit{c, s, parsed.Tenant, m.GetTimeout().AsDuration()}.filter)
+		chain = then(chain, connectionLimit{c, s, parsed.Tenant, m.GetTimeout().AsDuration(), m.GetDenyOnError()}.filter)
 	}
 	return chain, nil
 }
@@ -60,6 +62,8 @@ func (l connectionLimit) filter(r *message.Request, next filter.Next) *message.R
 	case p == nil:
 		l.set.metrics.rejected.WithLabelValues(l.tenant, unitConnections).Inc()
 		return reject(r, cmp.Or(int(l.GetStatus()), http.StatusTooManyRequests), "too many connections\n", time.Second)
+	case p.uncounted != nil && l.denyOnError:
+		return failUncounted(r, p.uncounted)
 	}
 	return next(r)
 }
@@ -74,4 +78,9 @@ func (l connectionLimit) counterOf(r *message.Request) string {
 		name += r.Caller(int(l.GetConsumerLevel())).Consumer
 	}
 	return name
+}
+
+// failUncounted responds to a request that no server can count, under `on_error: deny`.
+func failUncounted(r *message.Request, cause error) *message.Response {
+	return r.FailBecause(fmt.Errorf("a limit cannot count the request: %w", cause), flagUncounted, http.StatusServiceUnavailable, "")
 }

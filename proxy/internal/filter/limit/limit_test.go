@@ -171,6 +171,19 @@ func TestConnections_Queue(t *testing.T) {
 	})
 }
 
+func TestConnections_OnError(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegion(t)
+		s := r.proxy()
+		r.server.Stop()
+		for setting, want := range map[string]int{"": 200, " deny_on_error: true": 503} {
+			request := from("::1")
+			equal(t, "the status with"+setting, routeOf(s, "a", queued+setting).serve(request).Status, want)
+			request.Finished(nil)
+		}
+	})
+}
+
 func TestConnections_BusyProxiesShareTheLimit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r, began := newRegion(t), time.Now()

@@ -2,9 +2,7 @@ package limit
 
 import (
 	"errors"
-	"fmt"
 	"hash/maphash"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -84,7 +82,7 @@ var errExceeded = errors.New("the request exceeds a limit")
 func (l *rates) filter(r *message.Request, next filter.Next) *message.Response {
 	all, err := l.decide(r, make([]charge, 0, 4))
 	if err != nil && l.denyOnError {
-		return r.FailBecause(fmt.Errorf("a limit cannot count the request: %w", err), flagUncounted, http.StatusServiceUnavailable, "")
+		return failUncounted(r, err)
 	}
 	if err != nil || len(all) == 0 {
 		return next(r)

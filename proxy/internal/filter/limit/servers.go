@@ -59,9 +59,11 @@ func (s *servers) tokens(ctx context.Context, asks []*pb.TokenAsk) ([]*pb.Counte
 type place struct {
 	free   func()
 	opened time.Time // zero if no server counts it
+	// uncounted is the reason why no server counts it.
+	uncounted error
 }
 
-// occupy returns nil if the counter is at its limit. A request that no server can count is allowed.
+// occupy returns nil if the counter is at its limit.
 func (s *servers) occupy(ctx context.Context, counter string, timeout time.Duration) *place {
 	held, free := context.WithCancel(metadata.AppendToOutgoingContext(context.Background(), rule.Metadata+"0", counter))
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -79,7 +81,7 @@ func (s *servers) occupy(ctx context.Context, counter string, timeout time.Durat
 	})
 	switch {
 	case err != nil:
-		return &place{free: free}
+		return &place{free: free, uncounted: err}
 	case decision.GetImmediateResponse() != nil:
 		free()
 		return nil
