@@ -27,6 +27,7 @@ type Inspector struct {
 	cfg       Config
 	engines   engines
 	places    *fairqueue.Places
+	clients   clientGates
 	loadError rate.Sometimes
 }
 
@@ -46,6 +47,7 @@ func NewInspector(cfg Config) *Inspector {
 	return &Inspector{
 		cfg: cfg, engines: engines{files: cfg.Files, all: map[string]*made{}, held: map[string]map[string]int{}},
 		places: places, loadError: rate.Sometimes{First: 10, Interval: time.Second},
+		clients: clientGates{atOnce: cfg.AtOnce, mayWait: cfg.Waiting, gates: map[clientKey]*clientGate{}},
 	}
 }
 
