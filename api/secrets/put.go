@@ -186,7 +186,10 @@ func keptExpiry(m *pb.Secret) *timestamppb.Timestamp {
 
 func addVersion(ctx context.Context, d *store.Draft, req *pb.PutSecretRequest, kept *timestamppb.Timestamp) error {
 	var base *pb.SecretVersion
-	value := req.GetValue()
+	value, err := keepBinary(ctx, d, req)
+	if err != nil {
+		return err
+	}
 	if req.GetMerge() {
 		if err := existing(d); err != nil {
 			return err

@@ -40,17 +40,29 @@ func (d *Draft) rotationOf(ctx context.Context, value *pb.SecretValue, base *pb.
 		return base.GetRotationId(), nil
 	}
 	for _, v := range slices.Backward(versions) {
-		if !installed[v.GetRotationId()] || v.GetState() == secretspec.Destroyed {
+		if !installed[v.GetRotationId()] {
 			continue
 		}
-		switch old, err := d.Value(ctx, v.GetVersion()); {
-		case fault.Is(err, fault.Corrupt), fault.Is(err, fault.Conflict):
-			// A damaged version must not prevent a write. After a concurrent write, the edit is repeated.
+		switch old, err := d.Earlier(ctx, v); {
 		case err != nil:
 			return "", err
+		case old == nil:
 		case password != "" && password == old.GetFields()[field], proto.Equal(value, old):
 			return v.GetRotationId(), nil
 		}
 	}
 	return "", nil
+}
+
+// Earlier returns the value of a version for a comparison with a new one, or nil if it cannot be read. A damaged
+// version must not prevent a write, and after a concurrent write the edit is repeated.
+func (d *Draft) Earlier(ctx context.Context, v *pb.SecretVersion) (*pb.SecretValue, error) {
+	if v.GetState() == secretspec.Destroyed {
+		return nil, nil
+	}
+	value, err := d.Value(ctx, v.GetVersion())
+	if fault.Is(err, fault.Corrupt) || fault.Is(err, fault.Conflict) {
+		return nil, nil
+	}
+	return value, err
 }

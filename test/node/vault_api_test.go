@@ -174,6 +174,14 @@ func (d *vaultDev) testValues(t *testing.T) {
 	d.want(t, "GET secret/data/v/binary", "", 200, `{"key":"/wA="}`)
 	d.want(t, "PATCH secret/data/v/binary", `{"data":{"other":"x"}}`, 200, "")
 	d.want(t, "GET secret/data/v/binary", "", 200, `encoded as base64: [key]`)
+	for _, step := range [][2]string{ // a client writes back what it has read, changes it, and rolls back
+		{`{"data":{"key":"/wA=","other":"/wA="}}`, `encoded as base64: [key]`},
+		{`{"data":{"key":"/wE="}}`, `"warnings":null`},
+		{`{"data":{"key":"/wA="},"options":{"cas":4}}`, `encoded as base64: [key]`},
+	} {
+		d.want(t, "PUT secret/data/v/binary", step[0], 200, "")
+		d.want(t, "GET secret/data/v/binary", "", 200, step[1])
+	}
 }
 
 func (d *vaultDev) testPatch(t *testing.T) {
