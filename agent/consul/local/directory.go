@@ -139,17 +139,27 @@ func (s *State) restore() error {
 }
 
 func (d definitions) valid() bool {
-	for id, v := range d.Services {
+	for _, r := range d.Replaced {
+		if !r.valid() {
+			return false
+		}
+	}
+	return replaced{d.Services, d.Checks}.valid() &&
+		d.Services != nil && d.Checks != nil && d.Ended != nil && d.Unconfirmed != nil && d.Replaced != nil && d.AttachedTo != nil
+}
+
+func (r replaced) valid() bool {
+	for id, v := range r.Services {
 		if v.Service == nil || v.Service.ID != id {
 			return false
 		}
 	}
-	for id, c := range d.Checks {
+	for id, c := range r.Checks {
 		if c.Definition == nil || c.Definition.ID != id || len(checks.Command(c.Definition)) > 0 {
 			return false
 		}
 	}
-	return d.Services != nil && d.Checks != nil && d.Ended != nil && d.Unconfirmed != nil && d.AttachedTo != nil
+	return true
 }
 
 // Leave discards the saved results of all but TTL checks. Run must have returned.

@@ -73,9 +73,9 @@ func (s *State) addFileChecks(next definitions, checks []Check) error {
 // service has been replaced again.
 func (s *State) Register(v Service, checks []Check, replaceChecks bool) (undo func() error, err error) {
 	id := v.Service.ID
-	var before definitions
+	var before replaced
 	err = s.update(func(next definitions) error {
-		before = definitions{Services: map[string]Service{}, Checks: map[string]Check{}}
+		before = replaced{Services: map[string]Service{}, Checks: map[string]Check{}}
 		restore(before.Services, next.Services, id)
 		for _, c := range checks {
 			restore(before.Checks, next.Checks, c.Definition.ID)
@@ -95,7 +95,7 @@ func (s *State) Register(v Service, checks []Check, replaceChecks bool) (undo fu
 				next.Checks[checkID] = c
 			}
 		}
-		next.Services[id] = v
+		next.Services[id], s.lastReplaced[Registration{ServiceID: id}] = v, before
 		for _, c := range checks {
 			next.Checks[c.Definition.ID] = c
 		}
@@ -108,24 +108,33 @@ func (s *State) Register(v Service, checks []Check, replaceChecks bool) (undo fu
 	})
 	return func() error {
 		return s.update(func(next definitions) error {
-			if next.Services[id].Service != v.Service {
-				return nil
-			}
-			restore(next.Services, before.Services, id)
-			for checkID, c := range next.Checks {
-				if c.Definition.ServiceID == id {
-					restore(next.Checks, before.Checks, checkID)
-				}
-			}
-			for checkID, c := range before.Checks {
-				if c.Definition.ServiceID == id {
-					next.Checks[checkID] = c
-					delete(next.Ended, checkID)
-				}
+			if next.Services[id].Service == v.Service {
+				next.restoreService(id, before)
 			}
 			return nil
 		})
 	}, err
+}
+
+// restoreService gives a service and its checks their earlier definitions.
+func (d definitions) restoreService(id string, before replaced) {
+	restore(d.Services, before.Services, id)
+	for checkID, c := range d.Checks {
+		if c.Definition.ServiceID == id {
+			restore(d.Checks, before.Checks, checkID)
+		}
+	}
+	for checkID, c := range before.Checks {
+		if c.Definition.ServiceID == id {
+			d.Checks[checkID] = c
+			delete(d.Ended, checkID)
+		}
+	}
+	for checkID, c := range d.attached {
+		if c.Definition.ServiceID == id {
+			d.Checks[checkID] = c
+		}
+	}
 }
 
 // removeCheck removes a check. It remembers the end of maintenance mode, which would otherwise be adopted
@@ -166,7 +175,7 @@ func (s *State) RegisterCheck(c Check) (undo func() error, err error) {
 			return noService(d.ServiceID)
 		}
 		restore(before, next.Checks, d.ID)
-		next.Checks[d.ID] = c
+		next.Checks[d.ID], s.lastReplaced[Registration{d.ServiceID, d.ID}] = c, replaced{Checks: before}
 		delete(next.Ended, d.ID)
 		return nil
 	})

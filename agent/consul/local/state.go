@@ -71,6 +71,8 @@ type definitions struct {
 	Ended map[string]upstream.Credential
 	// Unconfirmed has the registrations that were accepted without the servers, by a unique ID.
 	Unconfirmed map[string]Registration
+	// Replaced has what they have replaced, by the same ID.
+	Replaced map[string]replaced `json:",omitempty"`
 	// attached has the checks that files define for services of the API.
 	attached map[string]Check
 	// AttachedTo has the IDs of these services. It is saved, so that the files stay valid while one is deregistered.
@@ -78,7 +80,10 @@ type definitions struct {
 }
 
 func (d definitions) clone() definitions {
-	return definitions{maps.Clone(d.Services), maps.Clone(d.Checks), maps.Clone(d.Ended), maps.Clone(d.Unconfirmed), maps.Clone(d.attached), maps.Clone(d.AttachedTo)}
+	return definitions{
+		maps.Clone(d.Services), maps.Clone(d.Checks), maps.Clone(d.Ended), maps.Clone(d.Unconfirmed), maps.Clone(d.Replaced),
+		maps.Clone(d.attached), maps.Clone(d.AttachedTo),
+	}
 }
 
 // checkLimits rejects more than an agent or the catalog can hold. The failure of a check that is
@@ -146,6 +151,8 @@ type State struct {
 	writing sync.Mutex
 	// saved is the content of the file of definitions.
 	saved string
+	// lastReplaced has what the latest version of each registration has replaced, for Defer.
+	lastReplaced map[Registration]replaced
 
 	// confirming guards undos, which has the ways to undo each unconfirmed registration, the latest last.
 	confirming sync.Mutex
@@ -166,10 +173,21 @@ type State struct {
 // New returns the saved state together with the definitions of files. It starts nothing.
 func New(cfg Config, services []Service, defined []Check) (*State, error) {
 	s := &State{cfg: cfg, wake: make(chan struct{}, 1), changed: make(chan struct{}), runs: map[string]*run{}}
-	s.defined = definitions{map[string]Service{}, map[string]Check{}, map[string]upstream.Credential{}, map[string]Registration{}, map[string]Check{}, map[string]bool{}}
-	s.undos = map[Registration][]func() error{}
+	s.defined = definitions{
+		map[string]Service{},
+		map[string]Check{},
+		map[string]upstream.Credential{},
+		map[string]Registration{},
+		map[string]replaced{},
+		map[string]Check{},
+		map[string]bool{},
+	}
+	s.undos, s.lastReplaced = map[Registration][]func() error{}, map[Registration]replaced{}
 	if err := s.restore(); err != nil {
 		return nil, err
+	}
+	for _, r := range s.defined.Unconfirmed {
+		s.undos[r] = []func() error{nil}
 	}
 	return s, s.ReplaceFiles(services, defined)
 }
@@ -223,6 +241,7 @@ func (s *State) update(change func(next definitions) error) error {
 	maps.DeleteFunc(next.Checks, func(_ string, c Check) bool {
 		return c.Definition.ServiceID != "" && next.Services[c.Definition.ServiceID].Service == nil
 	})
+	maps.DeleteFunc(next.Replaced, func(id string, _ replaced) bool { return !next.has(next.Unconfirmed[id]) })
 	if err := next.checkLimits(); err != nil {
 		return err
 	}
@@ -238,6 +257,7 @@ func (s *State) update(change func(next definitions) error) error {
 	if err := s.save(next); err != nil {
 		return err
 	}
+	maps.DeleteFunc(s.lastReplaced, func(r Registration, _ replaced) bool { return !next.has(r) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.defined = next

@@ -117,6 +117,60 @@ func TestState_SurvivesARestart(t *testing.T) {
 	})
 }
 
+// deferred registers a service while the servers are down.
+func (n *node) deferred(body string) {
+	var d wire.ServiceDefinition
+	must(n.t, wire.Decode([]byte(body), &d))
+	must(n.t, agentapi.Normalize(&d))
+	service, checks := Split(&d, Origin{})
+	undo, err := n.Register(service, checks, true)
+	must(n.t, err)
+	must(n.t, n.Defer(Registration{ServiceID: d.ID}, undo))
+}
+
+func TestState_UndoesARejectedRegistrationAfterARestart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		n := start(t, dir)
+		for _, name := range []string{"web", "again", "gone"} {
+			must(t, n.register(`{"Name": "`+name+`", "Port": 1, "Check": {"TTL": "10s"}}`))
+			n.deferred(`{"Name": "` + name + `", "Port": 2}`)
+		}
+		n.deferred(`{"Name": "web", "Port": 3}`)
+		n.deferred(`{"Name": "new", "Port": 2}`)
+		n.deferred(`{"Name": "new", "Port": 3}`)
+		must(t, n.Deregister("gone"))
+		n.deferred(`{"Name": "gone", "Port": 3}`)
+		disk := func(notes string) (c Check) {
+			must(t, wire.Decode([]byte(`{"ID": "disk", "TTL": "10s", "Notes": "`+notes+`"}`), &c.Definition))
+			return c
+		}
+		_, err := n.RegisterCheck(disk("accepted"))
+		must(t, err)
+		undo, err := n.RegisterCheck(disk("rejected"))
+		must(t, err)
+		must(t, n.Defer(Registration{CheckID: "disk"}, undo))
+		n.stop()
+
+		n = start(t, dir)
+		n.deferred(`{"Name": "again", "Port": 3}`)
+		for range 2 {
+			_, err = n.Confirm(n.Snapshot(), func(Registration) bool { return true })
+			must(t, err)
+		}
+		s := n.Snapshot()
+		for _, name := range []string{"web", "again"} {
+			if v := s.Services[name]; v.Service == nil || v.Service.Port != 1 || v.Credential.Token != "secret" {
+				t.Errorf("%s is %+v", name, v.Service)
+			}
+			n.after(0, "service:"+name, wire.Critical)
+		}
+		if c := s.Checks["disk"].Check; c == nil || c.Notes != "accepted" || len(s.Services) != 2 || len(s.defined.Unconfirmed) != 0 {
+			t.Errorf("the check is %+v, and the definitions are %+v", c, s.defined)
+		}
+	})
+}
+
 func TestState_AFailedChangeHasNoEffect(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir() + "/data"
