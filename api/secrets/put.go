@@ -213,6 +213,9 @@ func addVersion(ctx context.Context, d *store.Draft, req *pb.PutSecretRequest, k
 		merged.JsonFields = append(merged.JsonFields, typed...)
 		value, base = merged, secretspec.Version(d.Secret, 0)
 	}
+	if err := d.CheckNotRevoked(ctx, value); err != nil {
+		return err
+	}
 	v, err := d.AddWritten(ctx, value, base)
 	switch {
 	case req.GetMerge() && fault.Is(err, fault.TooLarge): // the error would state the size of the kept fields

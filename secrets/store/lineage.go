@@ -66,3 +66,40 @@ func (d *Draft) Earlier(ctx context.Context, v *pb.SecretVersion) (*pb.SecretVal
 	}
 	return value, err
 }
+
+// CheckNotRevoked rejects a value with a credential that rotation has revoked. It accepts that of the current version,
+// so that other fields can always be written.
+func (d *Draft) CheckNotRevoked(ctx context.Context, value *pb.SecretValue) error {
+	method, status := secretspec.Method(d.Secret), d.Secret.GetStatus()
+	revoked := func(v *pb.SecretVersion) bool { return v.GetRetired() && v.GetRevokedBy() == method }
+	user, password := d.credential(value)
+	if password == "" || !slices.ContainsFunc(status.GetVersions(), revoked) {
+		return nil
+	}
+	for _, v := range slices.Backward(status.GetVersions()) {
+		old, err := d.Earlier(ctx, v)
+		if err != nil {
+			return err
+		}
+		switch oldUser, oldPassword := d.credential(old); {
+		case oldUser != user || oldPassword != password:
+		case !revoked(v) || v.GetVersion() == status.GetVersion():
+			return nil
+		default:
+			return fault.New(fault.Conflict, "cannot write secret %q: the value has the credential of version %d, which has been revoked",
+				d.Secret.GetName(), v.GetVersion()).
+				WithHint("create a new one with `supercluster secret rotate`; if you have made it valid again, first run "+
+					"`supercluster secret destroy %s --version %d`", d.Secret.GetName(), v.GetVersion())
+		}
+	}
+	return nil
+}
+
+// credential returns the fields of a value that the rotation method revokes.
+func (d *Draft) credential(value *pb.SecretValue) (user, password string) {
+	fields, r := value.GetFields(), d.Secret.GetRotation()
+	if pg := r.GetPostgres(); pg != nil {
+		user = cmp.Or(fields["user"], fields["username"], pg.GetRole())
+	}
+	return user, fields[cmp.Or(r.GetWebhook().GetPassword().GetField(), "password")]
+}
