@@ -162,6 +162,7 @@ func (r resourceService) DeleteResource(ctx context.Context, req *pb.DeleteResou
 		return nil, err
 	}
 	warnings = append(warnings, ir.ReconnectWarnings(before, r.api.cfg.Views.View(), ref)...)
+	warnings = append(warnings, credentialsLeft(before, ref)...)
 	warnings = append(warnings, stillNamed(ctx, r.api.cfg.Views.View(), ref)...)
 	return &pb.DeleteResourceResponse{Header: header, Warnings: append(warnings, r.api.leftBehind(ref)...)}, nil
 }

@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
+	"supercluster/secrets/rotation"
 )
 
 // droppedSettings warns of the settings that a secret has and a document for it omits. They are often
@@ -40,7 +42,15 @@ func (api *API) droppedSettings(ref registry.Ref, m *pb.Secret) (all []string) {
 			all = append(all, fmt.Sprintf("this removes `%s`, so %s; to keep the setting, add it to the document", s.field, s.effect))
 		}
 	}
-	return all
+	return append(all, rotation.LeftBehind(old, m)...)
+}
+
+// credentialsLeft warns of the credentials that stay valid after the deletion of a secret. v is the view before it.
+func credentialsLeft(v *registry.View, ref registry.Ref) []string {
+	if stored, ok := v.Secret(ref.NamespaceKey, ref.Name); ok && ref.Kind == record.KindSecret {
+		return rotation.LeftBehind(stored.Message, nil)
+	}
+	return nil
 }
 
 // droppedRegions returns the regions of old that m does not list under any of their names.

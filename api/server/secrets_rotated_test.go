@@ -3,8 +3,11 @@
 package server
 
 import (
+	"cmp"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -43,4 +46,23 @@ func TestSecrets_PutRejectsARevokedCredential(t *testing.T) {
 	h.ok(h.putSecret(t.Context(), `{"name":"db","value":{"fields":{"user":"other","password":"old"}}}`))
 	h.ok(h.secrets.DeleteSecretVersions(t.Context(), &pb.DeleteSecretVersionsRequest{Name: "db", Versions: []uint64{1}, Destroy: true}))
 	h.password("db", "old")
+}
+
+func TestSecrets_WarnsOfLoginsThatAreLeftBehind(t *testing.T) {
+	const want = `DROP ROLE IF EXISTS "app_02"`
+	h := newRotatedHarness(t)
+	same := h.metadata("db")
+	moved := proto.CloneOf(same)
+	moved.Rotation.Postgres.Address = "new.example"
+	for m, warns := range map[*pb.Secret]bool{same: false, moved: true, {Name: "db"}: true} {
+		resp, err := h.resources.CheckResources(t.Context(), &pb.CheckResourcesRequest{Documents: secretDocuments(m)})
+		h.ok(resp, err)
+		if got := resp.GetResults()[0]; got.GetError() != nil || strings.Contains(strings.Join(got.GetWarnings(), "\n"), want) != warns {
+			t.Errorf("%v: %v", m.GetRotation(), got)
+		}
+	}
+	resp, err := h.resources.DeleteResource(t.Context(), &pb.DeleteResourceRequest{Kind: "secret", Name: "db"})
+	if got := cmp.Or(resp.GetWarnings()...); err != nil || !strings.HasSuffix(got, want) {
+		t.Errorf("%q, %v", got, err)
+	}
 }

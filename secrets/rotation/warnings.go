@@ -2,6 +2,7 @@ package rotation
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -64,4 +65,38 @@ func (j *job) warnings() (all []string) {
 		why = fmt.Sprintf("it was destroyed, or its field user or username is missing, names the admin, or names neither role %q nor a login of this secret", pg.GetRole())
 	}
 	return append(all, fmt.Sprintf("the credential of version %s is not revoked and may still work, so revoke it yourself: %s", strings.Join(left, ", "), why))
+}
+
+// LeftBehind warns of the credentials that rotation will no longer revoke if a secret gets the settings of next, which
+// is nil if the secret is destroyed.
+func LeftBehind(old, next *pb.Secret) []string {
+	pg, nextPG := old.GetRotation().GetPostgres(), next.GetRotation().GetPostgres()
+	if secretspec.Method(old) == secretspec.Method(next) && (pg == nil || sharesServer(pg, nextPG)) {
+		return nil
+	}
+	var logins, versions []string
+	for _, v := range old.GetStatus().GetVersions() {
+		switch {
+		case !secretspec.Unrevoked(old, v):
+		case pg != nil && v.GetRotated() && !pg.GetInPlace():
+			logins = append(logins, identifier(loginName(pg.GetRole(), v.GetRotationId())))
+		case pg == nil:
+			versions = append(versions, fmt.Sprint(v.GetVersion()))
+		}
+	}
+	switch {
+	case len(logins) > 0:
+		return []string{fmt.Sprintf("rotation no longer manages its logins on %s, and the current one does not expire; "+
+			"when no client uses them, run there: DROP ROLE IF EXISTS %s", pg.GetAddress(), strings.Join(logins, ", "))}
+	case len(versions) > 0:
+		return []string{"the endpoint is not asked to retire the credentials of these versions, so revoke them yourself: " +
+			strings.Join(versions, ", ")}
+	}
+	return nil
+}
+
+func sharesServer(a, b *pb.PostgresRotation) bool {
+	return slices.ContainsFunc(secretspec.PostgresAddresses(a), func(address string) bool {
+		return slices.Contains(secretspec.PostgresAddresses(b), address)
+	})
 }
