@@ -85,3 +85,30 @@ func TestInboundKinds_HaveNoRollouts(t *testing.T) {
 		}
 	}
 }
+
+// someEndpoints is a onePeer whose channel selects the endpoints with some prefixes.
+type someEndpoints struct {
+	onePeer
+	prefixes []string
+}
+
+func (p someEndpoints) ChannelList() ([]*pb.ChannelStatus, error) {
+	channel := &pb.Channel{Class: "endpoints"}
+	for _, prefix := range p.prefixes {
+		channel.Selector = append(channel.Selector, &pb.Term{Name: prefix})
+	}
+	return []*pb.ChannelStatus{{Own: true, Channel: channel}}, nil
+}
+
+func TestChannel_WarnsOfMissingNodes(t *testing.T) {
+	r := memregion.NewWith(t, memregion.Config{Level: record.FeatureLevel})
+	node := &pb.Instance{Service: "catalog-nodes", Id: "n1", Address: "10.0.0.2", ConsulNode: &pb.ConsulNode{Name: "n1"}}
+	op, _, err := registry.NewDraft(r.View(), false, registry.Write{}).Put(registry.ItemOf(record.KindInstance, node))
+	r.Must(op, err)
+	for prefixes, want := range map[string]int{"": 0, "web/": 1, "web/ catalog-nodes/": 0} {
+		api := &API{cfg: Config{Federation: someEndpoints{onePeer{namespace: "default"}, strings.Fields(prefixes)}, Views: r.Views()}}
+		if got := api.channelWarnings(); len(got) != want {
+			t.Errorf("%q: %q", prefixes, got)
+		}
+	}
+}

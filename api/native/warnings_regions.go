@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/consulname"
 	"supercluster/xds/ir"
 )
 
@@ -225,6 +226,29 @@ func (x *exported) notEnforced(namespace, name string) (all []string) {
 	return all
 }
 
+// withoutNodes says which peers receive instances of a namespace, but not the health of its catalog nodes.
+func (x *exported) withoutNodes(namespace string) (all []string) {
+	const nodes = consulname.NodeService + "/"
+	kinds := []record.Kind{record.KindInstance, record.KindCheck, record.KindCheckStatus}
+	s, ok := x.view.Service(registry.ServiceOf(x.tenant, namespace, consulname.NodeService))
+	if !ok || !s.HoldsNodes() || len(s.Local()) == 0 {
+		return nil
+	}
+	channels, err := x.fed.ChannelList()
+	if err != nil {
+		x.err = err
+	}
+	for _, region := range x.peersFederating(namespace) {
+		to := offerTo(region, channels)
+		lacks := func(kind record.Kind) bool { return !to.has(kind, namespace, nodes) }
+		if to.has(record.KindInstance, namespace, "") && slices.ContainsFunc(kinds, lacks) {
+			all = append(all, fmt.Sprintf("no channel sends the catalog nodes of namespace %q to region %q, so it keeps using the instances "+
+				"of a failed node: add --select :%s to a channel of class endpoints for that region", namespace, region, nodes))
+		}
+	}
+	return all
+}
+
 // beforeIntentions warns if a namespace with instances in the mesh gets its intentions from another
 // region. They travel in another channel than the instances, and may arrive after the first calls.
 func (x *exported) beforeIntentions(namespace, home string) []string {
@@ -322,7 +346,7 @@ func (api *API) channelWarnings() (all []string) {
 		x := api.exportsOf(v, t.GetName())
 		missing := x.notSent(x.guardsIn(x.federated...))
 		for _, ns := range x.federated {
-			missing = append(missing, x.notEnforced(ns, "")...)
+			missing = slices.Concat(missing, x.notEnforced(ns, ""), x.withoutNodes(ns))
 		}
 		all = append(all, x.said(missing)...)
 	}
