@@ -242,6 +242,7 @@ An AccessorID and a user are looked up in the namespace of -n.`,
 			if err != nil {
 				return err
 			}
+			defer warnOfRemains(ctx, a, c, r.GetTokens())
 			return a.Print(r, func(t *cli.Table) {
 				for _, token := range r.GetTokens() {
 					t.Note("%s revoked", tokenText(token))
