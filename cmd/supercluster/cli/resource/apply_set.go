@@ -179,6 +179,9 @@ func (p *pruner) prepare(ctx context.Context, steps []applyStep) (obsolete []reg
 		if obsolete, err = r.set.obsolete(ctx, p.documents); err != nil {
 			return nil, nil, err
 		}
+		if err := p.warnOfStrays(ctx, obsolete); err != nil {
+			return nil, nil, err
+		}
 	}
 	if p.removal, err = r.prepareRemoval(ctx, obsolete); err != nil {
 		return nil, nil, err

@@ -2,6 +2,8 @@ package resource
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -9,6 +11,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/access"
 )
 
 // candidate is a member of a set that the files no longer contain.
@@ -147,4 +150,38 @@ func unlessNotFound(err error) error {
 		return nil
 	}
 	return err
+}
+
+// warnOfStrays reports the routes and gateways that the set wrote, but that are neither documents nor members. A restore
+// leaves them behind. They are not deleted, because anyone can write the message of a set.
+func (p *pruner) warnOfStrays(ctx context.Context, obsolete []registry.Ref) error {
+	set := p.r.set
+	places := []registry.NamespaceKey{registry.NamespaceOf(set.name.GetTenant(), set.name.GetNamespace())}
+	for _, ref := range slices.AppendSeq(slices.Clone(obsolete), maps.Keys(p.documents)) {
+		if ref.Kind == record.KindNamespace {
+			places = append(places, registry.NamespaceOf(ref.Tenant, ref.Name))
+		} else if ref.Kind.Row().Scope == record.ScopePlaced {
+			places = append(places, ref.NamespaceKey)
+		}
+	}
+	slices.SortFunc(places, registry.NamespaceKey.Compare)
+	for _, in := range slices.Compact(places) {
+		for _, kind := range []record.Kind{record.KindRoute, record.KindGateway} {
+			if !p.r.c.May(ctx, access.VerbList, kind.Name(), in.Tenant, in.Namespace, "") {
+				continue
+			}
+			all, _, err := p.list(ctx, kind, in)
+			if err != nil {
+				return err
+			}
+			for _, r := range all {
+				_, m, _, _ := Unwrap(r)
+				if ref := registry.ItemOf(kind, m).Ref; writtenBy(r) == set.path() && !p.documents[ref] && !slices.Contains(obsolete, ref) {
+					set.warn("warning: %s was written by set %s, but is not a member in this region, so it is not pruned; "+
+						"if it is obsolete, remove it with `supercluster delete`", p.title(ref), set.path())
+				}
+			}
+		}
+	}
+	return nil
 }
