@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/api/core"
+	"supercluster/api/etcd/snapshotfile"
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
 	"supercluster/internal/protocol/regioninfo"
@@ -31,6 +32,8 @@ type Config struct {
 	Region Region
 	Views  core.Views
 	Keys   *keyspace.Keys
+	// ExportUsers, if set, adds the users and roles of the caller's namespace to a snapshot.
+	ExportUsers func(context.Context, *snapshotfile.File) error
 	// Stopping is closed when the node begins to stop.
 	Stopping <-chan struct{}
 	Log      *slog.Logger

@@ -53,7 +53,7 @@ func (s *snapshotSlots) take(tenant string) (release func(), err error) {
 	}, nil
 }
 
-// Snapshot sends the keys and leases of the namespace as a file that etcd can restore.
+// Snapshot sends the keys, leases, users and roles of the namespace as a file that etcd can restore.
 func (s maintenanceService) Snapshot(_ *etcdserverpb.SnapshotRequest, stream grpc.ServerStreamingServer[etcdserverpb.SnapshotResponse]) error {
 	return s.api.serve(stream, func(ctx context.Context, out *sender) error {
 		space := s.api.space(ctx)
@@ -72,13 +72,13 @@ func (s maintenanceService) Snapshot(_ *etcdserverpb.SnapshotRequest, stream grp
 			return err
 		}
 		header := s.api.header(ctx, export.Revision())
-		return withSnapshotFile(ctx, export, func(contents *io.SectionReader) error { return sendSnapshot(ctx, out, header, contents) })
+		return s.api.withSnapshotFile(ctx, export, func(contents *io.SectionReader) error { return sendSnapshot(ctx, out, header, contents) })
 	})
 }
 
 // withSnapshotFile builds the file and calls use with it. It closes the export first, so that a slow client
 // does not keep the state pinned.
-func withSnapshotFile(ctx context.Context, export keyspace.Export, use func(*io.SectionReader) error) error {
+func (api *API) withSnapshotFile(ctx context.Context, export keyspace.Export, use func(*io.SectionReader) error) error {
 	unpin := sync.OnceFunc(export.Close)
 	defer unpin()
 	disk, err := vfs.Default.GetDiskUsage(os.TempDir())
@@ -91,7 +91,7 @@ func withSnapshotFile(ctx context.Context, export keyspace.Export, use func(*io.
 		return fault.Wrap(fault.Internal, err, "cannot create a temporary file")
 	}
 	defer file.Close()
-	contents, err := fillSnapshot(ctx, export, file)
+	contents, err := api.fillSnapshot(ctx, export, file)
 	if errors.Is(err, snapshotfile.ErrTooLarge) {
 		return fault.New(fault.Exhausted, "the snapshot exceeds %s, or a quarter of the free space in the server's temporary directory", fault.Size(maxSnapshotBytes))
 	} else if err != nil {
@@ -101,7 +101,12 @@ func withSnapshotFile(ctx context.Context, export keyspace.Export, use func(*io.
 	return use(contents)
 }
 
-func fillSnapshot(ctx context.Context, export keyspace.Export, file *snapshotfile.File) (*io.SectionReader, error) {
+func (api *API) fillSnapshot(ctx context.Context, export keyspace.Export, file *snapshotfile.File) (*io.SectionReader, error) {
+	if api.cfg.ExportUsers != nil {
+		if err := api.cfg.ExportUsers(ctx, file); err != nil {
+			return nil, err
+		}
+	}
 	// etcd would delete the keys that such a lease only releases, so they are written without it.
 	releasing := map[uint64]bool{}
 	if err := export.EachLease(ctx, func(l *record.Lease) error {

@@ -15,6 +15,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/etcd"
+	"supercluster/api/etcd/snapshotfile"
 	"supercluster/api/etcdauth"
 	"supercluster/api/portshare"
 	"supercluster/api/rpc"
@@ -45,6 +46,7 @@ func (s *Server) createEtcd() (err error) {
 	store, _ := s.cfg.Region.(etcd.Region)
 	if e.api, err = etcd.New(etcd.Config{
 		Core: s.core, Region: store, Views: s.cfg.Views, Keys: s.keys, Stopping: e.stopping, Log: s.log, Meter: s.cfg.Meter,
+		ExportUsers: func(ctx context.Context, file *snapshotfile.File) error { return e.auth.Export(ctx, file) },
 	}); err != nil {
 		return err
 	}

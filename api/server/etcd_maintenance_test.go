@@ -18,10 +18,12 @@ import (
 	"testing"
 
 	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
@@ -182,6 +184,33 @@ func (s *maintenanceScene) testSnapshot(t *testing.T) {
 	}))(t)
 	if len(want) > 0 {
 		t.Errorf("%d keys are missing", len(want))
+	}
+}
+
+func TestEtcdSnapshot_HasTheUsersOnlyForRoot(t *testing.T) {
+	t.Parallel()
+	w := newAuthWorld(t)
+	addEtcdUser(t, w.realm(t, "saved"), "app", "app", "a", "b")
+	w.write(t, `{"role":{"tenant":"shop","name":"keys","rules":[{"verbs":["*"],"kinds":["kv","lease"]}]}}`)
+	w.grant(t, "keys", shop, "keys", "")
+	for caller, want := range map[string]string{"admin": "[1] [app] a-b true", "keys": "[] [] - false"} {
+		c := w.etcdAs(t, "shop/saved/"+w.tokens[caller])
+		stream := succeeds(c.Snapshot(t.Context()))(t)
+		file, path := succeeds(io.ReadAll(stream))(t), filepath.Join(t.TempDir(), "db")
+		succeeds(0, errors.Join(stream.Close(), os.WriteFile(path, file[:len(file)-sha256.Size], 0o600)))(t)
+		db := succeeds(bbolt.Open(path, 0o600, nil))(t)
+		succeeds(0, errors.Join(db.View(func(tx *bbolt.Tx) error {
+			get := func(bucket, key string) []byte { return tx.Bucket([]byte(bucket)).Get([]byte(key)) }
+			user, role := &authpb.User{}, &authpb.Role{}
+			err := errors.Join(proto.Unmarshal(get("authUsers", "app"), user), proto.Unmarshal(get("authRoles", "app"), role))
+			granted := append(role.GetKeyPermission(), nil)[0]
+			works := bcrypt.CompareHashAndPassword(user.GetPassword(), []byte(etcdPassword)) == nil
+			got := fmt.Sprintf("%v %v %s-%s %v", get("auth", "authEnabled"), user.GetRoles(), granted.GetKey(), granted.GetRangeEnd(), works)
+			if got != want {
+				t.Errorf("%s: got %q, want %q", caller, got, want)
+			}
+			return err
+		}), db.Close()))(t)
 	}
 }
 

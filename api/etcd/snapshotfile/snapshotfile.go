@@ -12,6 +12,7 @@ import (
 	"os"
 
 	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -89,12 +90,8 @@ func revisionKey(revision, position uint64) []byte {
 
 // AddKey adds a key.
 func (f *File) AddKey(kv *mvccpb.KeyValue) error {
-	value, err := proto.Marshal(kv)
-	if err != nil {
-		return err
-	}
 	f.keys++ // positions only have to be unique
-	return f.put("key", revisionKey(uint64(kv.GetModRevision()), f.keys), value)
+	return f.putMessage("key", revisionKey(uint64(kv.GetModRevision()), f.keys), kv)
 }
 
 // AddLease adds a lease, which has its full TTL after a restore.
@@ -103,6 +100,23 @@ func (f *File) AddLease(id uint64, seconds int64) error {
 	value := protowire.AppendVarint(protowire.AppendTag(nil, idField, protowire.VarintType), id)
 	value = protowire.AppendVarint(protowire.AppendTag(value, ttlField, protowire.VarintType), uint64(seconds))
 	return f.put("lease", binary.BigEndian.AppendUint64(nil, id), value)
+}
+
+// AddUser adds a user.
+func (f *File) AddUser(u *authpb.User) error { return f.putMessage("authUsers", u.GetName(), u) }
+
+// AddRole adds a role.
+func (f *File) AddRole(r *authpb.Role) error { return f.putMessage("authRoles", r.GetName(), r) }
+
+// EnableAuthentication makes the restored etcd require one of the users.
+func (f *File) EnableAuthentication() error { return f.put("auth", []byte("authEnabled"), []byte{1}) }
+
+func (f *File) putMessage(bucket string, key []byte, m proto.Message) error {
+	value, err := proto.Marshal(m)
+	if err != nil {
+		return err
+	}
+	return f.put(bucket, key, value)
 }
 
 func (f *File) put(bucket string, key, value []byte) error {
