@@ -26,14 +26,14 @@ default) is JSON or YAML:
 The targets are modify_revision, create_revision, version, lease, lock and value. The operators are =, !=, > and <.
 The target value is compared with the "value" field, and the other targets with "number". The operation txn nests
 another transaction. Keys and values are text, or base64 after the YAML tag !!binary. Write a lease ID as 0xID.
-If a comparison is false, the transaction runs "else"; this is not an error.
+If a comparison is false, the transaction runs "else"; this is not an error, except with --fail-on-else.
 
 A missing or deleted key has modify_revision, create_revision, version and lease 0. Every comparison of its value is
 false, even with !=. An empty range counts as one missing key. For a lock that nobody holds, = is false and != is true.`,
 		Example: "  supercluster kv txn claim.yaml\n  echo 'then: [{put: {key: a, value: x}}, {put: {key: b, value: y}}]' | supercluster kv txn",
 		Args:    cli.Args(0, 1),
 	}
-	message := cli.MessageFlag(cmd)
+	message, outcome := cli.MessageFlag(cmd), cli.FailOnElseFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		txn, err := readTxn(a, cmp.Or(strings.Join(args, ""), "-"))
 		if err != nil {
@@ -44,11 +44,12 @@ false, even with !=. An empty range counts as one missing key. For a lock that n
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *cli.Table) {
+			err = a.Print(r, func(t *cli.Table) {
 				ran, ops := branch(txn, r.GetSucceeded())
 				t.Note("%s ran, revision %d", ran, r.GetHeader().GetRevision())
 				noteResults(t, "", ops, r.GetResults())
 			})
+			return cmp.Or(err, outcome(r.GetSucceeded()))
 		})
 	}
 	return cmd

@@ -3,6 +3,7 @@ package resource
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -26,7 +27,7 @@ input by default) is JSON or YAML:
 The targets are modify_revision, create_revision, version and value. The operators are
 =, !=, > and <. The target value is compared with the "value" field, and the other targets with "number".
 The target lock is true if "number" is the fencing token of a current holder of the lock "name"; see docs/guides/locks.md.
-If a comparison is false, the transaction runs "else"; this is not an error.
+If a comparison is false, the transaction runs "else"; this is not an error, except with --fail-on-else.
 
 A missing or deleted entry has modify_revision, create_revision and version 0. Every comparison of its value is false,
 even with !=. For a lock that nobody holds, = is false and != is true.`,
@@ -34,7 +35,7 @@ even with !=. For a lock that nobody holds, = is false and != is true.`,
   echo '{"compare": [{"name": "lock", "target": "version", "number": 0}], "then": [{"put": {"name": "lock", "value": "me"}}]}' | supercluster txn`,
 		Args: cli.Args(0, 1),
 	}
-	message := cli.MessageFlag(cmd)
+	message, outcome := cli.MessageFlag(cmd), cli.FailOnElseFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file := "-"
 		if len(args) == 1 {
@@ -55,12 +56,12 @@ even with !=. For a lock that nobody holds, = is false and != is true.`,
 		if err := docs[0].Message(&request); err != nil {
 			return err
 		}
-		return runTxn(a, cmd, &request, *message)
+		return runTxn(a, cmd, &request, *message, outcome)
 	}
 	return cmd
 }
 
-func runTxn(a *cli.App, cmd *cobra.Command, request *pb.TxnRequest, message string) error {
+func runTxn(a *cli.App, cmd *cobra.Command, request *pb.TxnRequest, message string, outcome func(bool) error) error {
 	if err := cmp.Or(checkFilePlace(cmd, request.GetTenant(), request.GetNamespace()), agrees(cmd, cli.RequestIDFlag, request.GetOptions().GetRequestId())); err != nil {
 		return err
 	}
@@ -79,7 +80,11 @@ func runTxn(a *cli.App, cmd *cobra.Command, request *pb.TxnRequest, message stri
 		for _, w := range r.GetWarnings() {
 			a.Remark("warning: %s", w)
 		}
-		return a.Print(r, func(t *cli.Table) { txnTable(t, request, r) })
+		fenced := slices.ContainsFunc(request.GetCompare(), func(c *pb.Compare) bool { return c.GetTarget() == pb.Compare_TARGET_LOCK })
+		if fenced && !r.GetSucceeded() && len(request.GetElse()) == 0 && !cmd.Flags().Changed("fail-on-else") {
+			a.Remark("warning: nothing was written, and the lock may have been lost; use --fail-on-else to make this an error")
+		}
+		return cmp.Or(a.Print(r, func(t *cli.Table) { txnTable(t, request, r) }), outcome(r.GetSucceeded()))
 	})
 }
 
