@@ -104,11 +104,6 @@ func (d Document) isGenerated(of protoreflect.MessageDescriptor) bool {
 	return true
 }
 
-// Has reports whether the document has a top-level field, even with an empty value.
-func (d Document) Has(f protoreflect.FieldDescriptor) bool {
-	return child(d.node, string(f.Name())) != nil || child(d.node, f.JSONName()) != nil
-}
-
 // scalars rejects keys that are present and do not hold exactly one non-empty value.
 func (d Document) scalars(keys ...string) error {
 	for _, key := range keys {

@@ -81,15 +81,6 @@ func secretWritesAreChecked(dc1, dc3 secretSite) {
 	if m := dc3.secret("db/main"); m.GetRotation() != nil || m.GetRegions() != nil || m.GetStatus().GetHome() != "dc1" {
 		dc3.t.Errorf("the copy is %v", m)
 	}
-
-	// Only an empty list removes the copies.
-	dc1.must(os.WriteFile(file, []byte("kind: secret\nname: db/main\nregions: []\n"), 0o600))
-	dc1.run("apply --dry-run -f "+file, "removes the copy of the secret in dc3")
-	dc1.must(os.WriteFile(file, []byte("kind: secret\nname: db/main\nlabels: {team: shop}\nrotation: {password: {}}\n"), 0o600))
-	dc1.run("apply -f "+file, "omits `regions`")
-	if m := dc1.secret("db/main"); len(m.GetRegions()) != 1 {
-		dc1.t.Errorf("the secret is %v", m)
-	}
 }
 
 func secretChangesPropagate(dc1, dc3 secretSite) {

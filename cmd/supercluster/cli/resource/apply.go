@@ -39,8 +39,6 @@ type applied struct {
 	onlyHere bool
 	// survival has the fields of a namespace that change what it survives, or is nil.
 	survival *pb.Namespace
-	// omitted are the settings of a secret that keep their stored values.
-	omitted []keptSetting
 }
 
 func (x *applied) item() registry.Item { return registry.ItemOf(x.kind, x.message) }
@@ -200,6 +198,6 @@ func prepareOne(c *cli.Client, d document.Document) (applied, error) {
 	}
 	return applied{
 		kind: p.Kind, document: registry.KindOf(p.Kind).Document, name: p.Name, message: p.Message,
-		file: d.File, line: p.Line, warnings: p.Warnings, ownWarnings: p.Warnings, omitted: omittedSettings(d, p.Message),
+		file: d.File, line: p.Line, warnings: p.Warnings, ownWarnings: p.Warnings,
 	}, nil
 }

@@ -90,9 +90,6 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 	if err := r.takeSurvival(ctx, all); err != nil {
 		return err
 	}
-	if err := r.keepSecretSettings(ctx, all); err != nil {
-		return err
-	}
 	if all, err = r.claimBackends(ctx, all); err != nil {
 		return err
 	}
