@@ -94,6 +94,24 @@ func TestACME_Secrets(t *testing.T) {
 	}
 }
 
+func TestACME_OfAControllerStaysOffLoopback(t *testing.T) {
+	for message, want := range map[string]bool{"": false, "a new CA": false, "[owner dc1/k/resources]": true, "[owner dc1/k/r 1a]": true} {
+		w := Write{Secrets: secretsKey(t), NewID: randomID, Writer: record.Writer{Message: message}}
+		op, _, err := PutResourceOp(newStore(t).view, acmeDocument(t, ""), Condition{}, w)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored := &pb.TLSCertificate{}
+		if err := proto.Unmarshal(op.Txn.Then[0].Value, stored); err != nil {
+			t.Fatal(err)
+		}
+		setPlace(stored, NamespaceOf("", ""), "shop")
+		if state, err := OpenACME(w.Secrets, stored); err != nil || state.Secrets.GetTenantBound() != want {
+			t.Errorf("with the message %q, loopback is denied: %t, %v", message, state.Secrets.GetTenantBound(), err)
+		}
+	}
+}
+
 func TestACME_DoesNotShareAnUploadedKey(t *testing.T) {
 	next := acmespec.State{Certificate: acmeDocument(t, `regions: "dc2"`).GetCertificate(), Secrets: &pb.StoredACMESecrets{}}
 	if err := next.Continue(acmespec.State{Certificate: &pb.TLSCertificate{Chain: "uploaded"}}); err == nil {

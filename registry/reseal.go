@@ -219,7 +219,8 @@ func putACME(v *View, m *pb.TLSCertificate, c Condition, w Write) (op record.Op,
 		}
 	}
 	next := acmespec.State{Certificate: m, Secrets: acmespec.TakeSecrets(m.GetAcme())}
-	next.Secrets.TenantBound = w.TenantBound
+	// A controller has an operator's credential, but writes what the users of a namespace have chosen.
+	next.Secrets.TenantBound = w.TenantBound || OwnerMark(w.Writer.Message) != ""
 	if m.GetAutomatic() { // the writer of the gateway has chosen the CA
 		next.Secrets.TenantBound = old.Secrets.GetTenantBound()
 	}

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -33,6 +34,11 @@ type Write struct {
 	// ProbesSockets is set if health checks run on the machine of the proxy, where they can reach its Unix sockets.
 	ProbesSockets bool
 }
+
+var ownerMark = regexp.MustCompile(`\[owner [^\]]+\]$`)
+
+// OwnerMark returns the end of a change message with which a controller claims a record, or "". See kubernetes/internal/owned.
+func OwnerMark(message string) string { return ownerMark.FindString(message) }
 
 // MaxDescription is the maximum length of a description or of the message of a write, in bytes.
 const MaxDescription = 1024

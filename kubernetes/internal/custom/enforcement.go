@@ -23,12 +23,13 @@ const (
 	displacedBy = "the target already has the policy "
 )
 
-// prepareUnit reads what the documents of policies depend on: the stored ones, and whether the region supports at_destination.
+// prepareUnit reads what the documents of policies and certificates depend on: the stored ones, and the feature level.
 func (c *Controller) prepareUnit(ctx context.Context, u unit, g *group, objects []*object) error {
-	if !registry.IsTrafficKind(u.Record) || len(objects) == 0 {
+	needsLevel := u.Record == record.KindAccess || u.Record == record.KindCertificate
+	if !registry.IsTrafficKind(u.Record) && !needsLevel || len(objects) == 0 {
 		return nil
 	}
-	if err := g.records.Read(ctx); err != nil || u.Record != record.KindAccess || c.upgraded.Load() {
+	if err := g.records.Read(ctx); err != nil || !needsLevel || c.upgraded.Load() {
 		return err
 	}
 	status, err := pb.NewClusterServiceClient(c.Region).GetStatus(ctx, &pb.GetStatusRequest{})

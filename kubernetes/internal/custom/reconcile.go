@@ -157,6 +157,9 @@ func (c *Controller) documentOf(ctx context.Context, g *group, out *outcome) (d 
 		if err == nil {
 			p = c.prepare(out.object, spec)
 		}
+		if spec["acme"] != nil && c.upgraded.Load() {
+			d.Secrets += offLoopback
+		}
 	}
 	if fault.Is(err, fault.Invalid) {
 		p.invalid = owned.Text(err)
