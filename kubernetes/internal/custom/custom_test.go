@@ -48,6 +48,7 @@ func TestController(t *testing.T) {
 		"incomplete": testIncompleteList, "unreachable": testUnreachable, "gateways": testGateways, "services": testServices, "secrets": testSecrets,
 		"waiting": testWaitingPolicies, "source": testGatewaySource, "bindings": testBindings, "consumers": testConsumers,
 		"enforced": testEnforced, "renamed": testRenamed, "read-only": testReadOnly,
+		"invalid-deny": testInvalidDeny, "invalid-mesh": testInvalidMeshPolicy,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -30,6 +30,8 @@ type outcome struct {
 	undecided bool
 	// displacedBy names the policy that has the same target.
 	displacedBy string
+	// fallsBack is set if the record is the fallback of the object.
+	fallsBack bool
 	// atDestination is set if the document has that field.
 	atDestination bool
 	// enforcement is the condition Enforced of a record, or nil. mayChange is set if new pods or servers can make it true.
@@ -130,6 +132,9 @@ func (c *Controller) apply(ctx context.Context, u unit, g *group, objects []*obj
 			out.unread, out.undecided = true, out.undecided || c.describesGeneration(out.object)
 			out.State, out.Message = owned.Unreachable, owned.Text(syncErr)
 		}
+	}
+	if syncErr == nil {
+		syncErr = c.failClosed(ctx, g, documents, written)
 	}
 	return outcomes, report, cmp.Or(syncErr, err)
 }

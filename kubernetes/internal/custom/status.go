@@ -14,6 +14,7 @@ import (
 
 	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/owned"
+	"supercluster/region/record"
 )
 
 const (
@@ -58,6 +59,12 @@ func (c *Controller) conditions(out *outcome) []gatewayapi.Condition {
 	const closedRoutes = "Gateway API routes and Ingresses to the Service reject all requests"
 	switch closes := c.wake != nil && out.unapplied != ""; {
 	case condition.True, out.State == owned.RollingOut:
+	case out.fallsBack && out.Record == record.KindIntention:
+		condition.Message += "; the intention denies all calls from its source"
+	case out.fallsBack && closes:
+		condition.Message += "; " + closedRoutes + ", and for other callers the policy's strict and deny settings are in effect"
+	case out.fallsBack:
+		condition.Message += "; the policy's strict and deny settings are in effect"
 	case closes && out.Revision != 0:
 		condition.Message += "; " + closedRoutes + ", and for other callers the previous version stays in effect"
 	case closes:

@@ -118,7 +118,7 @@ func (e *entry) has(x *item) bool {
 	if e.secrets != x.Secrets || e.markAge >= maxMarkAge || e.rolling {
 		return false
 	}
-	if e.matches != x.Resource && !proto.Equal(e.matches, x.Resource) && !equivalent(x.kind, e.stored, x.Resource) {
+	if e.matches != x.Resource && !proto.Equal(e.matches, x.Resource) && !Equivalent(x.kind, e.stored, x.Resource) {
 		return false
 	}
 	e.matches = x.Resource
@@ -191,7 +191,8 @@ func normal(kind record.Kind, r *pb.Resource) (proto.Message, error) {
 }
 
 // equivalent reports whether two resources are stored alike. A private key needs no comparison, because it must fit the chain.
-func equivalent(kind record.Kind, a, b *pb.Resource) bool {
+// Equivalent reports whether two documents of a kind give the same record.
+func Equivalent(kind record.Kind, a, b *pb.Resource) bool {
 	x, errX := normal(kind, a)
 	y, errY := normal(kind, b)
 	return errX == nil && errY == nil && proto.Equal(x, y)

@@ -204,7 +204,7 @@ func (p *pass) followRollout(ctx context.Context, x *item, old entry) (o outcome
 		return outcome{notOurs: notOurs(x.key, owner)}, true
 	}
 	old.rolling = true
-	return outcome{entry: &old, rollout: r}, equivalent(x.kind, r.GetCandidate(), x.Resource)
+	return outcome{entry: &old, rollout: r}, Equivalent(x.kind, r.GetCandidate(), x.Resource)
 }
 
 func (p *pass) written(x *item, header *pb.WriteHeader) outcome {
