@@ -150,6 +150,11 @@ class Image(unittest.TestCase):
         text = sh(f"helm template sc {ROOT}/deploy/helm --set image=i:1,controller.enabled=true -s templates/controller-webhooks.yaml")
         self.assertIn("helm.sh/resource-policy: keep", text.split("kind: ValidatingWebhookConfiguration")[1])
 
+    def test_chart_lets_only_labels_change_without_the_controller(self):
+        text = sh(f"helm template sc {ROOT}/deploy/helm --set image=i:1,controller.enabled=true -s templates/controller-webhooks.yaml")
+        policies = {w["name"].split(".")[0]: w["failurePolicy"] for d in yaml.safe_load_all(text) for w in d.get("webhooks", [])}
+        self.assertEqual({"inject": "Fail", "verify": "Fail", "services": "Fail", "labels": "Ignore"}, policies)
+
     def test_chart_reads_secrets_only_on_request(self):
         for value, flag in ("enabled", None), ("gatewayAPI", "--gateway-api"), ("ingress", "--ingress"):
             objects = render(folder(), f"controller.enabled=true,controller.{value}=true")

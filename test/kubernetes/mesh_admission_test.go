@@ -69,7 +69,12 @@ func lateClaimedService(m *mesh) {
 func identityRequiresBinding(m *mesh) {
 	m.apply(object("v1", "ServiceAccount", "payments", "") + serviceFor("payments", "payments", httpPort, ""))
 	m.run(workload{name: "relabelled", script: serveName + idle})
-	m.kubectl("patch", "pod/relabelled", "-p", `{"metadata": {"labels": {"app": "payments"}}}`)
+	const relabel = `{"metadata": {"labels": {"app": "payments"}}}`
+	if _, err := m.tryKubectl("patch", "pod/relabelled", "-p", relabel); err == nil || !strings.Contains(err.Error(), "would not protect it") {
+		m.t.Errorf("relabelling a pod into a claimed Service returned %v", err)
+	}
+	// The webhook does not see this change, like one while the controller is down.
+	m.kubectl("patch", "pod/relabelled", "--subresource=status", "-p", relabel)
 	_, _ = m.tryKubectl("annotate", "pod/relabelled", "supercluster.io/service=payments") // rejected or without effect
 	m.start(
 		workload{name: "by-label", label: "payments", annotations: "supercluster.io/service: payments", script: serveName + idle},

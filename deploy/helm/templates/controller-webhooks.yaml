@@ -2,7 +2,6 @@
 {{- define "supercluster.webhookScope" -}}
 admissionReviewVersions: [v1]
 sideEffects: None
-failurePolicy: Fail
 timeoutSeconds: 10
 namespaceSelector:
   matchExpressions:
@@ -59,6 +58,7 @@ webhooks:
     reinvocationPolicy: IfNeeded
     rules:
       - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE], scope: Namespaced}
+    failurePolicy: Fail
     {{- include "supercluster.webhookScope" . | nindent 4 }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -77,17 +77,30 @@ webhooks:
     rules:
       - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE], scope: Namespaced}
       - {apiGroups: [""], apiVersions: [v1], resources: [pods/ephemeralcontainers], operations: [UPDATE], scope: Namespaced}
+    failurePolicy: Fail
     {{- include "supercluster.webhookScope" . | nindent 4 }}
   - name: services.supercluster.io
     clientConfig:
       service: {name: {{ $name }}, namespace: {{ quote .Release.Namespace }}, path: /verify-service}
     rules:
       - {apiGroups: [""], apiVersions: [v1], resources: [services], operations: [CREATE, UPDATE], scope: Namespaced}
+    failurePolicy: Fail
     {{- include "supercluster.webhookScope" . | nindent 4 }}
       - name: new-selector
         expression: >-
           has(object.spec.selector) &&
           (request.operation == 'CREATE' || !has(oldObject.spec.selector) || object.spec.selector != oldObject.spec.selector)
+  # Databases fail over by changing labels, which must not depend on the controller.
+  - name: labels.supercluster.io
+    clientConfig:
+      service: {name: {{ $name }}, namespace: {{ quote .Release.Namespace }}, path: /verify-labels}
+    rules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [UPDATE], scope: Namespaced}
+    failurePolicy: Ignore
+    {{- include "supercluster.webhookScope" . | nindent 4 }}
+      - name: new-labels
+        expression: >-
+          has(object.metadata.labels) && (!has(oldObject.metadata.labels) || object.metadata.labels != oldObject.metadata.labels)
   {{- if .Values.controller.customResources }}
   # While no replica is ready, as just after the installation, a resource is stored and then validated in its status.
   # A dry run fails instead, because it has no status.

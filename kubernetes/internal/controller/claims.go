@@ -212,18 +212,31 @@ func (r *reconciler) isUpgraded(ctx context.Context) (bool, error) {
 
 // joins reports whether a running pod is known to become an instance of a Service that starts to select it.
 func (r *reconciler) joins(ctx context.Context, pod *corev1.Pod, service string) bool {
-	upgraded, levelErr := r.isUpgraded(ctx)
+	reached, known := r.reaches(ctx, pod, service)
+	return known && reached && r.upgraded.Load()
+}
+
+// staysOut reports whether a claim is known to keep a running pod out of a Service that starts to select it.
+// Before feature level 8, no pod joins a Service later, so a binding would not help.
+func (r *reconciler) staysOut(ctx context.Context, pod *corev1.Pod, service string) bool {
+	reached, known := r.reaches(ctx, pod, service)
+	return known && !reached && r.upgraded.Load()
+}
+
+// reaches reports whether the claims to the name of a Service admit a running pod. It also reads the feature level.
+func (r *reconciler) reaches(ctx context.Context, pod *corev1.Pod, service string) (reached, known bool) {
+	_, levelErr := r.isUpgraded(ctx)
 	claim, claimErr := r.currentClaim(ctx, pod.Namespace, service)
 	exists, accountErr := r.accountExists(ctx, pod.Namespace, service)
 	granted, grantErr := r.checkAssume(ctx, pod.Namespace, grant{inject.Account(pod), service})
 	if err := errors.Join(levelErr, claimErr, accountErr, ignore(fault.NotFound, grantErr)); err != nil {
 		log.FromContext(ctx).Error(err, "cannot check the pods of a Service", "service", service)
-		return false
+		return false, false
 	}
 	if exists {
 		claim = catalog.Exclusive
 	}
-	return upgraded && (granted || claim.Admits(pod, service))
+	return granted || claim.Admits(pod, service), true
 }
 
 // advise answers the questions that a plan has about identities. The first error is stored in failed.

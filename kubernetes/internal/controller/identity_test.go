@@ -184,10 +184,16 @@ func testJoins(f *fixture) {
 		if got := f.joins(f.t.Context(), pod, name); got != want {
 			f.t.Errorf("the pod joins %s: %v", name, got)
 		}
+		if got := f.staysOut(f.t.Context(), pod, name); got == want {
+			f.t.Errorf("the pod stays out of %s: %v", name, got)
+		}
 	}
 	f.restart()
 	f.fail = failing[*pb.GetStatusRequest]
 	if f.joins(f.t.Context(), pod, "free") {
 		f.t.Error("the pod joins although the feature level is unknown")
+	}
+	if f.staysOut(f.t.Context(), pod, "account") {
+		f.t.Error("the pod cannot be relabelled while the region does not respond")
 	}
 }

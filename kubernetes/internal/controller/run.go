@@ -102,6 +102,7 @@ func (r *reconciler) addWebhooks(manager ctrl.Manager, certificate *admit.Certif
 	server.Register("/inject", &admission.Webhook{Handler: injector})
 	server.Register("/verify", &admission.Webhook{Handler: admission.HandlerFunc(admit.Verify)})
 	server.Register("/verify-service", &admission.Webhook{Handler: admit.ServiceVerifier{Live: manager.GetAPIReader(), Joins: r.joins}})
+	server.Register("/verify-labels", &admission.Webhook{Handler: admit.LabelVerifier{Live: manager.GetAPIReader(), StaysOut: r.staysOut}})
 	// The manager starts the certificate's loop after the webhook server, and once the caches are filled.
 	ready := func(*http.Request) error {
 		_, err := certificate.Get(nil)

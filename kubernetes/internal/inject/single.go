@@ -38,11 +38,16 @@ func CheckLateService(pod *corev1.Pod, name string, existing []corev1.Service) e
 	service, selecting := RunsAs(pod), Selecting(pod, existing)
 	switch {
 	case service != OwnIdentity(Account(pod)), service == name, pod.Annotations[ServiceAnnotation] == service:
-	case pod.DeletionTimestamp != nil, pod.Status.Phase == corev1.PodSucceeded, pod.Status.Phase == corev1.PodFailed:
+	case IsEnding(pod):
 	case Named(selecting, service) == nil && Named(selecting, name) == nil:
 		return fault.New(fault.Conflict, "the pod %s already runs as %s, so the policies of %s would not protect it", pod.Name, service, name).
 			WithHint("let a Service named %s select the pods first, remove the pods until this Service exists, "+
 				"or name their service in the annotation %s", service, ServiceAnnotation)
 	}
 	return nil
+}
+
+// IsEnding reports whether a pod has finished or is being deleted.
+func IsEnding(pod *corev1.Pod) bool {
+	return pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 }
