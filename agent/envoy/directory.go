@@ -9,10 +9,12 @@ import (
 )
 
 const (
-	bootstrapFile = "envoy.yaml"
-	addressFile   = "admin-address"
-	socketFile    = "admin.sock"
-	tokenFile     = "token.json"
+	bootstrapFile   = "envoy.yaml"
+	addressFile     = "admin-address"
+	socketFile      = "admin.sock"
+	tokenFile       = "token.json"
+	caFile          = "ca.json"
+	certificateFile = "certificate.json"
 )
 
 // Dir is the directory with the files of one Envoy. Only the current user can access it.
@@ -40,6 +42,18 @@ func (d Dir) TokenSecret() string { return d.file(tokenFile) }
 
 // SetToken replaces the file from which Envoy reads its token.
 func (d Dir) SetToken(secret []byte) error { return d.write(tokenFile, secret) }
+
+// CASecret returns the path of the file that SetCA writes.
+func (d Dir) CASecret() string { return d.file(caFile) }
+
+// SetCA replaces the file from which Envoy reads the CA of the servers.
+func (d Dir) SetCA(secret []byte) error { return d.write(caFile, secret) }
+
+// CertificateSecret returns the path of the file that SetCertificate writes.
+func (d Dir) CertificateSecret() string { return d.file(certificateFile) }
+
+// SetCertificate replaces the file from which Envoy reads its certificate for the servers.
+func (d Dir) SetCertificate(secret []byte) error { return d.write(certificateFile, secret) }
 
 // Remove deletes the directory and its files.
 func (d Dir) Remove() error { return os.RemoveAll(string(d)) }

@@ -40,6 +40,8 @@ type EnvoyBootstrapOptions struct {
 	TrustedHops uint32
 	TLS         *TLS   // nil for plaintext
 	Token       *Token // nil for none
+	// TLSSecrets replaces the files of TLS, which Envoy reads only once.
+	TLSSecrets TLSSecrets `json:"-"`
 	// Service is the identity of a sidecar, and Instance the instance whose calls it accepts.
 	Service, Instance string
 	// Upstreams are its local ports for other services; see ParseUpstream.
@@ -111,6 +113,7 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	}
 	static := object{"clusters": []any{cluster}}
 	o.Token.send(static, cluster)
+	o.TLSSecrets.use(cluster)
 	maps.Copy(metadata, p.metadata(role))
 	if o.Transparent {
 		metadata[MetadataRole] = TransparentRole

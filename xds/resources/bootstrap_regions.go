@@ -49,6 +49,7 @@ func (o *EnvoyBootstrapOptions) addOtherRegions(bootstrap, metadata object) erro
 	}
 	static := bootstrap["static_resources"].(object)
 	o.Token.send(static, cluster)
+	o.TLSSecrets.use(cluster)
 	skipFailingServers(cluster)
 	static["clusters"] = append(static["clusters"].([]any), cluster)
 	metadata[MetadataFailover] = "true"

@@ -45,3 +45,39 @@ func upstreamTLS(addresses []address, tls *TLS) object {
 	}
 	return object{"name": "envoy.transport_sockets.tls", "typed_config": context}
 }
+
+// TLSSecrets has the paths of the files with the results of ServerCASecret and ClientCertificateSecret. The zero value has no effect.
+type TLSSecrets struct{ CA, Certificate string }
+
+const caSecret, certificateSecret = "supercluster:ca", "supercluster:certificate"
+
+// ServerCASecret returns the content of the file that TLSSecrets.CA names.
+func ServerCASecret(ca []byte) ([]byte, error) {
+	return secretFile(caSecret, "validation_context", object{"trusted_ca": object{"inline_bytes": ca}})
+}
+
+// ClientCertificateSecret returns the content of the file that TLSSecrets.Certificate names.
+func ClientCertificateSecret(chain, key []byte) ([]byte, error) {
+	return secretFile(certificateSecret, "tls_certificate", object{
+		"certificate_chain": object{"inline_bytes": chain}, "private_key": object{"inline_bytes": key},
+	})
+}
+
+// use makes a cluster of servers take its CA and its certificate from the secrets, if it has any.
+func (s TLSSecrets) use(cluster object) {
+	socket, secure := cluster["transport_socket"].(object)
+	if !secure || s == (TLSSecrets{}) {
+		return
+	}
+	common := socket["typed_config"].(object)["common_tls_context"].(object)
+	validation := common["validation_context"].(object)
+	delete(validation, "trusted_ca")
+	delete(common, "validation_context")
+	common["combined_validation_context"] = object{
+		"default_validation_context": validation, "validation_context_sds_secret_config": secretFromFile(caSecret, s.CA),
+	}
+	if common["tls_certificates"] != nil {
+		delete(common, "tls_certificates")
+		common["tls_certificate_sds_secret_configs"] = []any{secretFromFile(certificateSecret, s.Certificate)}
+	}
+}

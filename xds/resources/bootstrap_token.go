@@ -57,7 +57,7 @@ func (t *Token) send(staticResources, cluster object) {
 	secret := object{"inline_string": "Bearer " + t.Value}
 	credential := object{"name": tokenSecret}
 	if t.Secret != "" {
-		credential["sds_config"] = object{"path_config_source": object{"path": t.Secret}, "resource_api_version": "V3"}
+		credential = secretFromFile(tokenSecret, t.Secret)
 	}
 	filters := []any{upstreamFilter("credential_injector", "CredentialInjector", object{
 		"overwrite": true,
@@ -84,10 +84,18 @@ func TokenSecret(token string) ([]byte, error) {
 	if err := (&Token{Value: token}).validate(); err != nil {
 		return nil, err
 	}
-	return json.Marshal(object{"resources": []any{object{
-		"@type": extensionTypes + "transport_sockets.tls.v3.Secret", "name": tokenSecret,
-		"generic_secret": object{"secret": object{"inline_string": "Bearer " + token}},
-	}}})
+	return secretFile(tokenSecret, "generic_secret", object{"secret": object{"inline_string": "Bearer " + token}})
+}
+
+// secretFromFile refers to the secret in a file, which Envoy reads again whenever it is replaced by renaming.
+func secretFromFile(name, path string) object {
+	return object{"name": name, "sds_config": object{"path_config_source": object{"path": path}, "resource_api_version": "V3"}}
+}
+
+// secretFile returns the content of such a file.
+func secretFile(name, kind string, value object) ([]byte, error) {
+	secret := object{"@type": extensionTypes + "transport_sockets.tls.v3.Secret", "name": name, kind: value}
+	return json.Marshal(object{"resources": []any{secret}})
 }
 
 // bearerOfFile turns the content of a token file into a header, without a byte order mark or a newline.

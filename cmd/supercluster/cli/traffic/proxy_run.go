@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +18,6 @@ import (
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/lifecycle"
 	"supercluster/xds/resources"
 )
 
@@ -156,6 +154,7 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 	if r.tokenSecret = c.Dir.TokenSecret(); r.envoy.Admin == "" {
 		r.envoy.AdminSocket = c.Dir.AdminSocket()
 	}
+	r.envoy.TLSSecrets = resources.TLSSecrets{CA: c.Dir.CASecret(), Certificate: c.Dir.CertificateSecret()}
 	token, err := r.tokenSource()
 	if err != nil {
 		return err
@@ -177,7 +176,7 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	stop, err := r.followToken(ctx, token)
+	stop, err := r.followCredentials(ctx, token)
 	if err != nil {
 		return err
 	}
@@ -223,44 +222,6 @@ func (r *proxyRun) tokenSource() (client.TokenSource, error) {
 		r.app = r.app.WithToken(token)
 	}
 	return source, err
-}
-
-// followToken gives Envoy the token, and each new one until stop is called. A Kubernetes service account
-// token expires within hours, and a sidecar without a valid token cannot renew its certificate.
-func (r *proxyRun) followToken(ctx context.Context, source client.TokenSource) (stop func(), err error) {
-	if source == nil {
-		return func() {}, nil
-	}
-	var current string
-	update := func() error {
-		token, err := source()
-		if err != nil || token == current {
-			return err
-		}
-		secret, err := resources.TokenSecret(token)
-		if err == nil {
-			err = r.config.Dir.SetToken(secret)
-		}
-		if err == nil {
-			current = token
-		}
-		return err
-	}
-	if err := update(); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for failed := false; ctx.Err() == nil; lifecycle.Sleep(ctx, time.Second) {
-			err := update()
-			if err != nil && !failed {
-				r.app.Remark("warning: %s; Envoy keeps the previous token", cli.ErrorText(err))
-			}
-			failed = err != nil
-		}
-	})
-	return func() { cancel(); running.Wait() }, nil
 }
 
 // missing describes a port that the flags ask for and that the proxy has not opened, or returns "".
