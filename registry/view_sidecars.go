@@ -15,6 +15,19 @@ const ControllerMetadata = "supercluster.io/controller"
 // DeselectedMetadata marks an instance whose pod got its identity from a Kubernetes Service that no longer selects it.
 const DeselectedMetadata = "supercluster.io/deselected"
 
+// DefaultServiceMetadata is "true" for an instance with another identity whose default port gets the calls without a server name,
+// such as those of gRPC clients. It has no effect if the sidecar also has an instance of the service that it runs as.
+const DefaultServiceMetadata = "supercluster.io/default-service"
+
+// IsDefaultService reports whether an instance has [DefaultServiceMetadata] and a default port that is not TCP.
+func IsDefaultService(s *ServiceView, i *InstanceView) bool {
+	if i.Instance.GetMetadata()[DefaultServiceMetadata] != "true" {
+		return false
+	}
+	protocol, _ := s.Protocol("")
+	return protocol != pb.Protocol_PROTOCOL_TCP && i.Instance.GetPort() != 0
+}
+
 // IdentityOf returns the service that the sidecar of an instance runs as.
 func IdentityOf(in *pb.Instance) string { return cmp.Or(in.GetIdentity(), in.GetService()) }
 

@@ -105,7 +105,11 @@ func (p *publisher) withBorrowers(in *inbound, own intention.Policy) (intention.
 	for _, b := range in.borrowers {
 		instances = append(instances, b.instance)
 		if other := instanceOf(b.service, b.instance, in.key, uint16(b.instance.Instance.GetSidecarPort())); other != nil {
-			others = append(others, other)
+			if in.instance == nil && registry.IsDefaultService(b.service, b.instance) && (len(others) == 0 || !others[0].Default) {
+				other.Default, others = true, slices.Insert(others, 0, other)
+			} else {
+				others = append(others, other)
+			}
 		}
 		if redirected != nil {
 			var declared sidecar.Redirected

@@ -2,7 +2,9 @@ package sidecar
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -229,4 +231,23 @@ func TestProxyless_Commands(t *testing.T) {
 	register := []string{"service", "register", "db", "--address", "127.0.0.1", "--port", u.freePort(), "--proxyless", "--check"}
 	u.expect(2, "can never pass", append(register, "grpc")...)
 	u.expect(0, "", append(register, "ttl:1m")...)
+}
+
+// The sidecar runs as an account that no service is named after, and the client sends no server name.
+func TestProxyless_ReachesTheDefaultServiceOfASidecar(t *testing.T) {
+	onEachPair(t, func(u *user, e engines) {
+		port := u.freePort()
+		const instance = "{kind: instance, id: pod, address: 127.0.0.1, identity: account, " +
+			"sidecar_port: %s, service: %s, port: %s, metadata: {%s}}"
+		u.apply("{kind: service, name: db, protocol: grpc}")
+		u.apply(fmt.Sprintf(instance, port, "admin", u.serveHTTP(http.NotFound), ""))
+		u.apply(fmt.Sprintf(instance, port, "db", u.plainServer(), "supercluster.io/default-service: 'true'"))
+		u.sidecar(e.callee, "pod-"+u.namespace, "--service account --instance pod")
+		web := u.dial(u.join("web"), "db", "")
+		if r := u.reaches(codes.OK, web); !strings.HasSuffix(r.id, "/service/account") {
+			u.t.Errorf("the server is %q", r.id)
+		}
+		u.apply("{kind: intention, name: web-db, source: web, destination: db, action: deny}")
+		u.reaches(codes.PermissionDenied, web)
+	})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // needServerName returns Endpoints.NeedServerName. Without a server name, a sidecar forwards to the default port of
-// the service that it runs as.
+// the service that it runs as, or else of its default service.
 func needServerName(v *registry.View, s *registry.ServiceView) (all map[netip.AddrPort]bool) {
 	if s.Mesh.Borrowed == 0 {
 		return nil
@@ -25,14 +25,17 @@ func needServerName(v *registry.View, s *registry.ServiceView) (all map[netip.Ad
 	return all
 }
 
-// sharesDefaultPort reports whether the default port of an instance is the default HTTP port of the service that its sidecar runs as.
+// sharesDefaultPort reports whether the default port of an instance is the one that its sidecar serves without a server name.
 func sharesDefaultPort(v *registry.View, s *registry.ServiceView, i *registry.InstanceView) bool {
 	lender, ok := v.Service(s.Key.In().Service(i.Instance.GetIdentity()))
-	if !ok {
-		return false
+	var own *registry.InstanceView
+	if ok {
+		own, ok = lender.InstanceIn(i.Key.Scope, i.Key.ID)
 	}
-	own, ok := lender.InstanceIn(i.Key.Scope, i.Key.ID)
-	if !ok || own.Instance.GetIdentity() != "" {
+	if !ok {
+		return registry.IsDefaultService(s, i)
+	}
+	if own.Instance.GetIdentity() != "" {
 		return false
 	}
 	protocol, _ := lender.Protocol("")

@@ -17,10 +17,11 @@ func TestBorrowed_InThisRegionAndAnother(t *testing.T) {
 	for _, alias := range []uint32{record.ScopeRegion, 2} {
 		f := newFixture(t)
 		f.peers(1)
+		marks := map[string]string{}
 		register := func(service, identity string, port uint32) {
 			k := record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindInstance, Scope: alias}
 			k.Name = registry.InstanceName(service, "pod")
-			f.put(k, 0, &pb.Instance{Address: "10.0.0.1", Port: port, SidecarPort: 21000, Identity: identity})
+			f.put(k, 0, &pb.Instance{Address: "10.0.0.1", Port: port, SidecarPort: 21000, Identity: identity, Metadata: marks})
 		}
 		m := New("default", "dc1")
 		m.SetTrust(&workload.Trust{Domains: []workload.Domain{{Name: "dc", Tenants: map[string]string{"default": "default"}}}})
@@ -39,6 +40,9 @@ func TestBorrowed_InThisRegionAndAnother(t *testing.T) {
 		if !slices.ContainsFunc(c.Peer.IDs, func(id string) bool { return strings.HasSuffix(id, "/db") }) {
 			t.Errorf("scope %d: callers accept only %q", alias, c.Peer.IDs)
 		}
+		marks[registry.DefaultServiceMetadata] = "true"
+		register("db-rw", "db", 80)
+		check("db-rw is the default service", false)
 		register("db", "", 80)
 		check("db has the same port", false)
 		register("db", "", 81)

@@ -67,7 +67,9 @@ type Instance struct {
 	// Others are the instances of other services that the sidecar serves. Their Listen, Policy, Guards and Dialect are
 	// ignored. If there are any, Ports may be empty.
 	Others []*Instance
-	// borrowed is set for one of those.
+	// Default is set for the first of Others if its default port replaces that of the instance, which must have no Ports.
+	Default bool
+	// borrowed is set for the remaining ones, which only a server name selects.
 	borrowed bool
 	// Access has the access policies of the instance and of Others.
 	Access []Access

@@ -25,7 +25,7 @@ func (i *Instance) served() (all []servedPort) {
 		other := *o
 		// A sidecar that runs as the other service can have the same ID.
 		other.Variant += "-as-" + i.Service.Name
-		other.Policy, other.Guards, other.Dialect, other.borrowed = i.Policy, i.Guards, i.Dialect, true
+		other.Policy, other.Guards, other.Dialect, other.borrowed = i.Policy, i.Guards, i.Dialect, !o.Default
 		for _, p := range other.Ports {
 			all = append(all, servedPort{other.onPort(p.Addr.Port()).guarding(accessOn(i.Access, p.Addr.Port(), o.Service)), p})
 		}

@@ -19,7 +19,7 @@ import (
 )
 
 func TestTemplates_GiveTheBytesOfBuild(t *testing.T) {
-	if n := reflect.TypeFor[Instance]().NumField(); n != 17 {
+	if n := reflect.TypeFor[Instance]().NumField(); n != 18 { // Default concerns only Others, which no template fits
 		t.Fatalf("Instance has %d fields: add a new one to shape or to values, and to this test", n)
 	}
 	at := netip.MustParseAddrPort

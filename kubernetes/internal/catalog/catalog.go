@@ -113,6 +113,8 @@ type builder struct {
 	populated map[string]bool
 	// migrating has the services with ready pods that predate injection and cannot be registered.
 	migrating map[string]bool
+	// defaultPorts has the port of each pod with [registry.DefaultServiceMetadata].
+	defaultPorts map[*corev1.Pod]uint32
 	// manual has the Services without a selector that are in the mesh, in order of precedence.
 	manual []*Manual
 }
@@ -120,7 +122,7 @@ type builder struct {
 // Plan computes the records of the namespace.
 func (n *Namespace) Plan() *Plan {
 	b := &builder{Namespace: n, members: map[string][]member{}, populated: map[string]bool{}, migrating: map[string]bool{}}
-	b.optedOut = map[string][]member{}
+	b.optedOut, b.defaultPorts = map[string][]member{}, map[*corev1.Pod]uint32{}
 	b.Plan.Targets, b.Plan.meshed = Targets{}, map[ServicePort]bool{}
 	b.adoptManual()
 	for _, pod := range slices.SortedFunc(slices.Values(n.Pods), func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) }) {

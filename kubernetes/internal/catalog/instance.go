@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -24,7 +25,7 @@ const CheckID = "readiness"
 const maxLabels, maxLabelKey = 60, 128
 
 // marks are the metadata keys that change what a sidecar enforces, so a label must not set them.
-var marks = []string{registry.DeselectedMetadata, intention.StandInMetadata, intention.OtherPortsMetadata}
+var marks = []string{registry.DeselectedMetadata, registry.DefaultServiceMetadata, intention.StandInMetadata, intention.OtherPortsMetadata}
 
 // Instance is an instance and the pod that it describes, or the Service of whose endpoints it is one.
 type Instance struct {
@@ -56,6 +57,7 @@ func (b *builder) addInstance(service string, m member, all ports, ready bool) {
 		in.SidecarPort = inject.SidecarPort
 		if identity != service {
 			in.Identity = identity
+			b.markDefault(in, pod, all[0].protocol)
 		}
 		switch {
 		case identity == service:
@@ -69,6 +71,17 @@ func (b *builder) addInstance(service string, m member, all ports, ready bool) {
 		}
 	}
 	b.Plan.Instances = append(b.Plan.Instances, Instance{in, pod, ready})
+}
+
+// markDefault lets gRPC clients without a sidecar reach a pod that runs as no Service. They cannot select a port, so
+// they get that of its first gRPC Service.
+func (b *builder) markDefault(in *pb.Instance, pod *corev1.Pod, protocol pb.Protocol) {
+	if protocol != pb.Protocol_PROTOCOL_GRPC && protocol != pb.Protocol_PROTOCOL_HTTP2 || b.service(in.GetIdentity()) != nil {
+		return
+	}
+	if b.defaultPorts[pod] = cmp.Or(b.defaultPorts[pod], in.GetPort()); in.GetPort() != 0 && b.defaultPorts[pod] == in.GetPort() {
+		in.Metadata[registry.DefaultServiceMetadata] = "true"
+	}
 }
 
 // otherPorts returns the value of [intention.OtherPortsMetadata] for a pod that runs as a service.

@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
 	"supercluster/registry/intention"
 )
 
@@ -131,6 +132,21 @@ func testOtherPorts(f *fixture) {
 	f.service("api-metrics", "192.0.2.2", "app: api",
 		"{name: metrics, port: 9090}, {name: a, port: 1, targetPort: gossip}, {name: http, port: 81}")
 	expect("9090")
+}
+
+func testDefaultService(f *fixture) {
+	f.account("account")
+	f.service("a-metrics", "192.0.2.1", "app: api", "{name: http, port: 9090}")
+	f.service("api", "192.0.2.2", "app: api", "{name: grpc, port: 80, targetPort: main}")
+	f.service("api-headless", "None", "app: api", "{name: grpc, port: 80, targetPort: main}")
+	f.service("second", "192.0.2.3", "app: api", "{name: grpc, port: 7000}")
+	f.pod("api-1", "127.0.1.1", "app: api, "+registry.DefaultServiceMetadata+": 'true'", "account", "account")
+	f.check(f.resync())
+	for service, want := range map[string]string{"a-metrics": "", "api": "true", "api-headless": "true", "second": ""} {
+		if in := f.stored().instances[instanceKey{service, "api-1"}]; in == nil || in.GetMetadata()[registry.DefaultServiceMetadata] != want {
+			f.t.Errorf("the instance of %s is %v, want the mark %q", service, in, want)
+		}
+	}
 }
 
 // leave removes the label of the namespace, and replaces a pod of the Service web with one that has no sidecar.
