@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
 
@@ -59,7 +60,7 @@ func (st *stream) proxy(now time.Time) *pb.Proxy {
 	if st.delta {
 		protocol = "delta"
 	}
-	return &pb.Proxy{
+	p := &pb.Proxy{
 		Id:        s.client.id,
 		Client:    s.client.kindName(),
 		Role:      string(s.client.role),
@@ -76,7 +77,18 @@ func (st *stream) proxy(now time.Time) *pb.Proxy {
 
 		Transparent: s.client.claim.transparent,
 		WorkingSet:  s.describeWorkingSet(),
+		Service:     s.client.claim.service,
 	}
+	if s.client.listen.IsValid() {
+		p.Listen = s.client.listen.String()
+	}
+	if s.client.role == ir.RoleEdge {
+		p.Gateway = s.client.gateway
+	}
+	for _, u := range s.client.claim.upstreams {
+		p.Upstreams = append(p.Upstreams, u.String())
+	}
+	return p
 }
 
 // types returns the state of each type that the client subscribed to.

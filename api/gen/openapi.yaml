@@ -15553,6 +15553,22 @@ components:
                 guest_from:
                     type: string
                     description: The proxy's own region, if it has failed over from there. Empty for a proxy of this region.
+                gateway:
+                    type: string
+                    description: The gateway whose listeners the proxy serves. Empty if there is none.
+                listen:
+                    type: string
+                    description: The address on which a proxy without a gateway listens, as IP:PORT. Empty if it has none.
+                service:
+                    type: string
+                    description: The service that a sidecar or gRPC client acts for in the mesh.
+                upstreams:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The local TCP ports of a sidecar, as SERVICE[.NAMESPACE[.PORTNAME]]=IP:PORT. A name without a
+                         namespace is in `default`.
             description: Proxy is a connected xDS client.
         ProxyCheck:
             type: object

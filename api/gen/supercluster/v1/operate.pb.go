@@ -1623,7 +1623,16 @@ type Proxy struct {
 	// True if the sidecar accepts redirected connections.
 	Transparent bool `protobuf:"varint,19,opt,name=transparent,proto3" json:"transparent,omitempty"`
 	// The proxy's own region, if it has failed over from there. Empty for a proxy of this region.
-	GuestFrom     string `protobuf:"bytes,20,opt,name=guest_from,json=guestFrom,proto3" json:"guest_from,omitempty"`
+	GuestFrom string `protobuf:"bytes,20,opt,name=guest_from,json=guestFrom,proto3" json:"guest_from,omitempty"`
+	// The gateway whose listeners the proxy serves. Empty if there is none.
+	Gateway string `protobuf:"bytes,21,opt,name=gateway,proto3" json:"gateway,omitempty"`
+	// The address on which a proxy without a gateway listens, as IP:PORT. Empty if it has none.
+	Listen string `protobuf:"bytes,22,opt,name=listen,proto3" json:"listen,omitempty"`
+	// The service that a sidecar or gRPC client acts for in the mesh.
+	Service string `protobuf:"bytes,23,opt,name=service,proto3" json:"service,omitempty"`
+	// The local TCP ports of a sidecar, as SERVICE[.NAMESPACE[.PORTNAME]]=IP:PORT. A name without a
+	// namespace is in `default`.
+	Upstreams     []string `protobuf:"bytes,24,rep,name=upstreams,proto3" json:"upstreams,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1796,6 +1805,34 @@ func (x *Proxy) GetGuestFrom() string {
 		return x.GuestFrom
 	}
 	return ""
+}
+
+func (x *Proxy) GetGateway() string {
+	if x != nil {
+		return x.Gateway
+	}
+	return ""
+}
+
+func (x *Proxy) GetListen() string {
+	if x != nil {
+		return x.Listen
+	}
+	return ""
+}
+
+func (x *Proxy) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Proxy) GetUpstreams() []string {
+	if x != nil {
+		return x.Upstreams
+	}
+	return nil
 }
 
 // WorkingSet is the part of its namespace that a sidecar receives.
@@ -2306,7 +2343,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\tnack_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\bnackTime\x12\x14\n" +
 	"\x05nacks\x18\n" +
 	" \x01(\x04R\x05nacks\x12>\n" +
-	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\x9c\x05\n" +
+	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\x86\x06\n" +
 	"\x05Proxy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x12\n" +
@@ -2331,7 +2368,11 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"workingSet\x12 \n" +
 	"\vtransparent\x18\x13 \x01(\bR\vtransparent\x12\x1d\n" +
 	"\n" +
-	"guest_from\x18\x14 \x01(\tR\tguestFrom\"\x8f\x01\n" +
+	"guest_from\x18\x14 \x01(\tR\tguestFrom\x12\x18\n" +
+	"\agateway\x18\x15 \x01(\tR\agateway\x12\x16\n" +
+	"\x06listen\x18\x16 \x01(\tR\x06listen\x12\x18\n" +
+	"\aservice\x18\x17 \x01(\tR\aservice\x12\x1c\n" +
+	"\tupstreams\x18\x18 \x03(\tR\tupstreams\"\x8f\x01\n" +
 	"\n" +
 	"WorkingSet\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x12\n" +
