@@ -54,3 +54,80 @@ test("the ID of a proxy stays text, and its link works", async ({ page, dev, pro
   await expect(page.getByRole("table", { name: "Configuration" })).toBeVisible();
   await review(page, "proxies-hostile");
 });
+
+test("a proxy of a gateway shows its listeners, routes and endpoints", async ({ page, dev, programs }) => {
+  const [web, tcp] = [await freePort(), await freePort()];
+  await dev.apply(`{kind: namespace, name: served}
+---
+{kind: namespace, name: blog}
+---
+{kind: gateway, namespace: served, name: front, serves: [{namespace: blog, hosts: [blog.example]}], listeners: [
+  {name: web, address: 127.0.0.1, port: ${web}},
+  {name: sql, address: 127.0.0.1, port: ${tcp}, protocol: tcp, forward: [{service: db}]}]}
+---
+{kind: route, namespace: served, name: shop, hosts: [shop.example, blog.example], prefix: /cart, service: cart}
+---
+{kind: route, namespace: served, name: elsewhere, hosts: [shop.example], listeners: [other], service: cart}
+---
+{kind: route, namespace: blog, name: posts, hosts: ["*"], answer: {status: 204}}
+---
+{kind: route, namespace: blog, name: unassigned, hosts: [other.example], answer: {status: 204}}`);
+  await dev.sh(`supercluster service register cart -n served --id cart-1 --address 127.0.0.1 --port 7001
+    supercluster service register cart -n served --id cart-2 --address 127.0.0.1 --port 7002 --check ttl:1h
+    supercluster service register db -n served --id db-1 --address 127.0.0.1 --port 7003`);
+  await programs.envoy(dev, "front-1", "-n served --gateway front");
+  const tab = (name: string) => page.getByRole("navigation", { name: "Sections" }).getByRole("link", { name }).click();
+  const rows = (name: string) => page.getByRole("table", { name, exact: true }).locator("tbody tr");
+
+  await page.goto(dev.url("proxies/front-1?namespace=served&tab=listeners"));
+  await expect(rows("Listeners")).toHaveText([
+    new RegExp(`web\\s*127.0.0.1:${web}\\s*http\\s*Routes`),
+    new RegExp(`sql\\s*127.0.0.1:${tcp}\\s*tcp\\s*db`),
+  ]);
+  await review(page, "proxies-listeners");
+  await page.getByRole("link", { name: "db" }).click();
+  await expect(rows("Endpoints")).toContainText(["127.0.0.1:7003"]);
+
+  await tab("Routes");
+  await expect(rows("Routes")).toHaveText([/^shop\s*shop.example\s*\/cart\s*cart\s*$/]);
+  await review(page, "proxies-routes");
+  await page.getByRole("link", { name: "cart" }).click();
+  await expect(rows("Endpoints")).toContainText([/cart-1.*Primary/s, /cart-2.*Excluded/s]);
+  await review(page, "proxies-endpoints");
+
+  await tab("Routes");
+  await page.getByLabel("Served namespace").selectOption("default/blog");
+  await expect(rows("Routes")).toHaveText([/^posts\s*blog.example\s*\/\s*responds with 204/]);
+  // The proxy agrees with the page.
+  const status = async (host: string) =>
+    (await page.request.get(`http://127.0.0.1:${web}/cart`, { headers: { host } })).status();
+  await expect(async () =>
+    expect([await status("blog.example"), await status("other.example")]).toEqual([204, 404]),
+  ).toPass();
+
+  await dev.apply("{kind: role, name: proxy-reader, rules: [{verbs: [get, list], kinds: [proxy]}]}");
+  const token = await dev.token("proxy-reader", "default", "proxy-reader");
+  await page.goto(dev.url(`proxies/front-1?namespace=served&tab=listeners#as=${token}`));
+  await expect(page.getByRole("alert")).toContainText("gateway");
+  await expect(rows("Listeners")).toHaveCount(0);
+});
+
+test("a sidecar shows its ports and the services that it can call", async ({ page, dev, programs }) => {
+  const [listen, upstream] = [await freePort(), await freePort()];
+  await dev.sh(`supercluster namespace create beside
+    supercluster service register web -n beside --id web-1 --address 127.0.0.1 --port 7001 --sidecar-port ${await freePort()}
+    supercluster service register db -n beside --id db-1 --address 127.0.0.1 --port 7003`);
+  const flags = `--service web --instance web-1 --listen 127.0.0.1:${listen} --upstream db=${upstream} --zone a`;
+  await programs.envoy(dev, "web-1", `-n beside ${flags}`);
+  await page.goto(dev.url("proxies/web-1?namespace=beside&tab=listeners"));
+  await expect(page.getByRole("table", { name: "Listeners" }).locator("tbody tr")).toContainText([
+    `127.0.0.1:${listen}`,
+    "the sidecar port of web-1",
+    new RegExp(`127.0.0.1:${upstream}\\s*tcp\\s*db`),
+  ]);
+  await review(page, "proxies-sidecar");
+  await page.getByRole("link", { name: "Endpoints" }).click();
+  await expect(page.getByText("for clients in zone a")).toBeVisible();
+  await page.getByLabel("Service", { exact: true }).selectOption("web");
+  await expect(page.getByRole("row", { name: /^web-1 127.0.0.1:7001 sidecar :\d+/ })).toBeVisible();
+});

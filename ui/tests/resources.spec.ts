@@ -152,3 +152,21 @@ test("a diff turns one text into the other, also when its time runs out", () => 
   const lines = Array.from({ length: 50_000 }, (_, i) => `line ${i}\n`);
   expect(patched(lines.join(""), lines.toReversed().join(""))).toEqual({ correct: true, minimal: false });
 });
+
+test("the list of routes has hosts, paths and destinations, and filters by them", async ({ page, dev }) => {
+  await dev.apply(`{kind: namespace, name: route-list}
+---
+{kind: route, namespace: route-list, name: a, hosts: [shop.example, b.example, c.example, d.example], prefix: /cart,
+  backends: [{service: cart, weight: 3}, {service: next, weight: 1}]}
+---
+{kind: route, namespace: route-list, name: b, hosts: ["*"], match: {path: /ping}, answer: {status: 204}}`);
+  await page.goto(dev.url("resources/route?namespace=route-list"));
+  const split = page.getByRole("row", { name: /^a shop.example .*and 1 more \/cart cart 75% next 25%/ });
+  const answer = page.getByRole("row", { name: /^b \* \/ping responds with 204/ });
+  await expect(split).toBeVisible();
+  await expect(answer).toBeVisible();
+  await review(page, "resources-routes");
+  await page.getByLabel("Filter by name, host, path or service").fill("d.example");
+  await expect(answer).toBeHidden();
+  await expect(split).toBeVisible();
+});

@@ -1,7 +1,8 @@
 import { expect, test } from "./fixtures";
 
-// These views have content only after an incident, or with TLS between nodes, which `dev` does not use.
-const expected = /Nothing is in quarantine|no superseded records|The nodes use no certificates/;
+// These views have content only after an incident or a drain, with Consul or Vault tokens, or with TLS between nodes.
+const expected =
+  /Nothing is in quarantine|Nothing has been drained|no such credentials|no superseded records|The nodes use no certificates/;
 
 test("no page of the demo is empty @long", async ({ page, demo }) => {
   const links = (name: string) => page.getByRole("navigation", { name, exact: true }).getByRole("link");

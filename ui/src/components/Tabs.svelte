@@ -12,12 +12,18 @@
 </script>
 
 <script lang="ts">
+  import type { Params } from "../api/http";
   import { href, remoteRegion } from "../shell/router.svelte";
 
-  let { tabs }: { tabs: Tab[] } = $props();
+  /** The links keep the parameters in `params`. */
+  let { tabs, params }: { tabs: Tab[]; params?: Params } = $props();
 
   const link = (id: string): string =>
-    href([route.page, ...route.rest], { tab: id === tabs[0].id ? "" : id, "region-wide": route.has("region-wide") });
+    href([route.page, ...route.rest], {
+      ...params,
+      tab: id === tabs[0].id ? "" : id,
+      "region-wide": route.has("region-wide"),
+    });
 </script>
 
 <nav aria-label="Sections">

@@ -29,6 +29,14 @@ export function relative(offset: number): string {
   return offset < 0 ? `${text} ago` : `in ${text}`;
 }
 
+/** Converts a timestamp to the value of a datetime-local input, which has no time zone. */
+export function inputTime(text: string, precision: "minutes" | "seconds" = "minutes"): string {
+  const time = new Date(text);
+  if (isNaN(time.getTime())) return "";
+  const local = new Date(time.getTime() - time.getTimezoneOffset() * 60_000);
+  return local.toISOString().slice(0, precision === "seconds" ? 19 : 16);
+}
+
 export function bytes(value: number | string): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Number(value) || 1) / 10));

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { query } from "../../api/query.svelte";
   import Field from "../../components/Field.svelte";
+  import { inputTime } from "../../components/format";
   import { route, scope, setParams } from "../../shell/router.svelte";
   import { periods, selectedPeriod, selectedScope } from "./audit";
   import { auditScopes } from "./permissions";
@@ -14,13 +15,6 @@
   });
 
   const filter = (changed: Record<string, string>): void => setParams({ ...changed, page: "" });
-
-  /** Converts a timestamp to the value of a datetime-local input, which has no time zone. */
-  function inputTime(text: string): string {
-    const time = new Date(text);
-    if (isNaN(time.getTime())) return "";
-    return new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
-  }
 </script>
 
 {#snippet text(label: string, param: string, placeholder: string)}

@@ -15,6 +15,7 @@
   import { getFederation } from "../federation/status";
   import MemberTable from "../operations/MemberTable.svelte";
   import Counts from "./Counts.svelte";
+  import { regionFindings, serviceFindings } from "./findings";
   import Problems from "./Problems.svelte";
   import Regions from "./Regions.svelte";
   import ServiceHealth from "./ServiceHealth.svelte";
@@ -57,6 +58,8 @@
     pollIf: (): boolean => !!services.data?.copies?.length,
   });
   const empty = $derived(services.data?.counts?.total === 0 && may("list", "service"));
+  const findings = $derived([...regionFindings(regions), ...serviceFindings(services)]);
+  const loading = $derived((mayMap !== false && !regions.data) || (mayList !== false && !services.data));
 </script>
 
 <Page title="Overview" description="The state of the mesh, as region {region} sees it.">
@@ -73,7 +76,7 @@
   {#if mayMap || mayDiagnose}
     <div class="pair">
       {#if mayMap}<Regions {regions} />{/if}
-      {#if mayDiagnose}<Problems {doctor} />{/if}
+      {#if mayDiagnose}<Problems {doctor} others={findings} {loading} />{/if}
     </div>
   {/if}
   <div class="pair">

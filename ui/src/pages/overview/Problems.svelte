@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { Query } from "../../api/query.svelte";
-  import type { DiagnoseResponse, DoctorFinding } from "../../api/types";
+  import type { DiagnoseResponse } from "../../api/types";
   import Badge, { type Tone } from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import { count, sentence } from "../../components/format";
@@ -8,8 +8,15 @@
   import Load from "../../components/Load.svelte";
   import { route, setParams } from "../../shell/router.svelte";
   import Message from "../../components/Message.svelte";
+  import type { Finding } from "./findings";
 
-  let { doctor }: { doctor: Query<DiagnoseResponse> } = $props();
+  interface Props {
+    doctor: Query<DiagnoseResponse>;
+    /** The problems that the rest of the page shows, and whether it is still reading. */
+    others: Finding[];
+    loading: boolean;
+  }
+  let { doctor, others, loading }: Props = $props();
 
   /** From the most to the least urgent. */
   const results: Record<string, { text: string; tone: Tone }> = {
@@ -20,8 +27,8 @@
     ok: { text: "passed", tone: "good" },
   };
   const all = $derived(route.param("checks") === "all");
-  const findings = (...wanted: string[]): DoctorFinding[] =>
-    wanted.flatMap((result) => doctor.data?.findings.filter((finding) => finding.result === result) ?? []);
+  const findings = (...wanted: string[]): Finding[] =>
+    wanted.flatMap((result) => [...others, ...(doctor.data?.findings ?? [])].filter((one) => one.result === result));
   const checks = (result: string): string[] =>
     findings(result)
       .map(({ check }) => check)
@@ -30,7 +37,7 @@
   const shown = $derived(all ? findings(...Object.keys(results)) : problems);
 </script>
 
-<Card title="Problems" description="What the checks of doctor find." flush>
+<Card title="Problems" description="From doctor, links and services." flush>
   {#snippet actions()}
     <button class="small" onclick={() => setParams({ checks: all ? "" : "all" })}>
       Show {all ? "problems only" : "all checks"}
@@ -43,7 +50,7 @@
       {/if}
       {#if shown.length}
         <ul aria-label="Findings">
-          {#each shown as { check, result, detail, advice }, i (i)}
+          {#each shown as { check, result, detail, advice, link }, i (i)}
             <li>
               <div class="row">
                 <strong>{sentence(`${check} `)}</strong><Badge tone={results[result].tone}>
@@ -52,9 +59,12 @@
               </div>
               <p><Message text={detail} /></p>
               {#if advice}<p class="muted"><Message text={advice} /></p>{/if}
+              {#if link}<p><a href={link.href}>{link.text}</a></p>{/if}
             </li>
           {/each}
         </ul>
+      {:else if loading}
+        <div class="clear muted" role="status" aria-busy="true">Checking the regions and services…</div>
       {:else}
         <div class="clear">
           <span class="mark"><Icon path="M5 13l4.5 4.5L19 7" size={24} /></span>

@@ -4,6 +4,7 @@
   import { sentence } from "../../components/format";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
+  import { href } from "../../shell/router.svelte";
   import { rate, type Traffic } from "./traffic";
 
   let { traffic }: { traffic: Traffic } = $props();
@@ -27,7 +28,7 @@
       <Name value={drain.zone ? `Zone ${drain.zone} of ${drain.region}` : drain.region} /> is {drain.percent}% drained.
     </strong>
     {#if drain.paused_by}Errors rose, so it is paused at its last good step.{:else if drain.ends}This is a rehearsal.{/if}
-    For its report, run <code>supercluster region drains {drain.id}</code>.
+    <a href={href(["drains", drain.id])}>Open the drain</a>
   </p>
 {/each}
 {#if names.length}

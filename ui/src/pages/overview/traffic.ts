@@ -1,6 +1,7 @@
 // The traffic between regions, and its arrows on the map.
 import { api } from "../../api/http";
 import type { Drain, GetRegionTrafficResponse, ListDrainsResponse } from "../../api/types";
+import { inForce } from "../drains/drain";
 import type { Layout, Point } from "./layout";
 
 export type Traffic = GetRegionTrafficResponse & { drains: Drain[] };
@@ -10,7 +11,7 @@ export async function readTraffic(): Promise<Traffic> {
     api.get<GetRegionTrafficResponse>("/region-traffic"),
     api.get<ListDrainsResponse>("/drains"),
   ]);
-  return { ...traffic, drains: drains.filter((d) => d.percent > 0 || (d.state === "paused" && !d.replaced)) };
+  return { ...traffic, drains: drains.filter(inForce) };
 }
 
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 2 });

@@ -9,9 +9,11 @@
   import Empty from "../../components/Empty.svelte";
   import Load from "../../components/Load.svelte";
   import Page from "../../components/Page.svelte";
-  import { href, inScope } from "../../shell/router.svelte";
+  import Tabs, { selectedTab } from "../../components/Tabs.svelte";
+  import { href, inScope, route } from "../../shell/router.svelte";
   import Connection from "./Connection.svelte";
   import { fitsPath, proxyHref } from "./proxy";
+  import Served from "./Served.svelte";
 
   let { id }: { id: string } = $props();
 
@@ -26,6 +28,16 @@
     }
   }
   const connections = query(() => read(id), { poll: 1000 });
+
+  const tabs = [
+    { id: "status", title: "Status" },
+    { id: "listeners", title: "Listeners" },
+    { id: "routes", title: "Routes" },
+    { id: "endpoints", title: "Endpoints" },
+  ];
+  const tab = $derived(selectedTab(tabs));
+  const newest = (all: Proxy[]): Proxy =>
+    all.reduce((a, b) => (Date.parse(b.connected ?? "") > Date.parse(a.connected ?? "") ? b : a));
 </script>
 
 <Page title={id} trail={[{ title: "Proxies", href: href(["proxies"]) }]}>
@@ -33,10 +45,19 @@
     {#snippet children(all)}
       {@const here = all.filter(inScope)}
       {#if here.length > 1}
-        <p class="note info">{here.length} connections use this ID. Rollouts and charts treat them as one proxy.</p>
+        <p class="note info">
+          {here.length} connections use this ID. {tab === "status"
+            ? "Rollouts and charts treat them as one proxy."
+            : "This tab shows the newest."}
+        </p>
       {/if}
-      {#each here as proxy, i (i)}
-        <Connection {proxy} />
+      {#if here.length}
+        <Tabs {tabs} params={{ id: route.param("id"), of: route.param("of") }} />
+        {#if tab === "status"}
+          {#each here as proxy, i (i)}<Connection {proxy} />{/each}
+        {:else}
+          <Served proxy={newest(here)} {tab} />
+        {/if}
       {:else}
         <Card flush>
           {#if all.length}
@@ -50,8 +71,8 @@
             </Empty>
           {/if}
         </Card>
-      {/each}
-      {#if may("list", "proxy") && (!all.length || here.some(({ client }) => client !== "grpc"))}
+      {/if}
+      {#if tab === "status" && may("list", "proxy") && (!all.length || here.some(({ client }) => client !== "grpc"))}
         <Card title="Traffic" description="Requests to services in the last 15 minutes.">
           <TrafficCharts by="proxy" name={id} />
         </Card>

@@ -3,7 +3,7 @@
   import { api, segment } from "../../api/http";
   import { listResources } from "../../api/lists";
   import { query } from "../../api/query.svelte";
-  import type { KindInfo, ListResourcesResponse } from "../../api/types";
+  import type { KindInfo, ListResourcesResponse, Route } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
   import { count, visible } from "../../components/format";
@@ -18,6 +18,8 @@
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import type { Version } from "../../editor/types";
   import { route, scope, setParams } from "../../shell/router.svelte";
+  import { contains, pathOfRoute } from "../traffic/paths";
+  import RouteCells, { routeColumns } from "../traffic/RouteCells.svelte";
 
   interface Props {
     kind: KindInfo;
@@ -36,7 +38,11 @@
   // A list contains whole resources, so further pages are read only on request.
   let pages = $state(2);
 
-  async function list(tenant: string, namespace: string, pages: number): Promise<{ rows: Version[]; more: boolean }> {
+  type Row = Version & { route?: Route };
+  const ofRoutes = $derived(kind.name === "route");
+  const filterLabel = $derived(ofRoutes ? "Filter by name, host, path or service" : "Filter by name");
+
+  async function list(tenant: string, namespace: string, pages: number): Promise<{ rows: Row[]; more: boolean }> {
     let more = false;
     const found = await listResources(kind.name, { tenant, namespace }, async (prefix) => {
       const part = [];
@@ -51,13 +57,17 @@
       return part;
     });
     return {
-      rows: found.map((resource) => versionOf(kind, resource)).filter(({ region }) => !home || region === home),
+      rows: found
+        .map((resource) => ({ ...versionOf(kind, resource), route: resource.route }))
+        .filter(({ region }) => !home || region === home),
       more,
     };
   }
 
   const resources = query(() => list(tenant, namespace, pages), { on: (change) => concerns(all, change) });
-  const matches = ({ name }: Version): boolean => name.toLowerCase().includes(filter.trim().toLowerCase());
+  const text = $derived(filter.trim().toLowerCase());
+  const matches = ({ name, route }: Row): boolean =>
+    route ? contains(pathOfRoute(route), text) : name.toLowerCase().includes(text);
   const mayCreate = $derived(
     !home && maySome(kind.conditional_put ? "create" : "put", kind.name, { tenant, namespace }),
   );
@@ -74,8 +84,8 @@
   <div class="row">
     <input
       type="search"
-      aria-label="Filter by name"
-      placeholder="Filter by name"
+      aria-label={filterLabel}
+      placeholder={filterLabel}
       bind:value={() => filter, (q) => setParams({ q })}
     />
     {#if kind.region_wide && maySome("list", kind.name, { tenant: "*", namespace })}
@@ -92,7 +102,7 @@
       {#snippet children({ rows, more })}
         <Table
           label={pluralTitle(kind)}
-          columns={["Name", "Home", ">Revision", "Changed", "Author", "Message"]}
+          columns={["Name", ...(ofRoutes ? routeColumns : []), "Home", ">Revision", "Changed", "Author", "Message"]}
           rows={rows.filter(matches)}
           key={(row) => row.name}
         >
@@ -100,6 +110,7 @@
             <td>
               <a href={link?.(row.name) ?? resourceHref({ ...all, name: row.name })}><Name value={row.name} /></a>
             </td>
+            {#if row.route}<RouteCells route={row.route} />{/if}
             <td class="nowrap">{row.region}</td>
             <td class="number">{row.revision}</td>
             <td><Time value={row.time} /></td>
@@ -108,7 +119,7 @@
           {/snippet}
           {#snippet empty()}
             {#if rows.length}
-              <Empty title="No name matches the filter">Try a shorter filter.</Empty>
+              <Empty title="No {ofRoutes ? 'route' : 'name'} matches the filter">Try a shorter filter.</Empty>
             {:else if home}<Empty title="The copy has no {kind.plural} to show">
                 Switch back to see the records of all homes.
               </Empty>
@@ -140,7 +151,7 @@
 
 <style>
   input {
-    width: 280px;
+    width: 320px;
   }
   p {
     padding: 10px 16px;

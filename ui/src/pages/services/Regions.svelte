@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
+  import { session } from "../../api/session.svelte";
   import type { ExplainedRegion } from "../../api/types";
   import Badge, { type Tone } from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
@@ -10,7 +10,8 @@
   import { hostPort } from "./health";
   import type { Plan } from "./reach";
 
-  let { plan }: { plan: Plan } = $props();
+  /** With `past`, the plan comes from the timeline, which does not keep the ages of records. */
+  let { plan, past = false }: { plan: Plan; past?: boolean } = $props();
 
   const reachability: Record<string, [Tone, string]> = {
     REGION_STATE_UNSPECIFIED: ["neutral", "Unknown"],
@@ -30,15 +31,19 @@
 {/if}
 {#if plan.island}<p class="note warning">This region cannot reach any other region.</p>{/if}
 
-<Card title="Order of regions for clients in {plan.header?.region}" description={sentence(plan.rule)} flush>
-  {#if !may("list", "route")}
+<Card
+  title="Order of regions for clients in {plan.header?.region || session.user?.region}"
+  description={sentence(plan.rule)}
+  flush
+>
+  {#if plan.limited}
     <p class="note">
       The tiers below show the order. The state and cost of each region require <code>list</code> on all routes.
     </p>
   {:else}
     <Table
       label="Order of regions"
-      columns={["Region", "Role", "State", ">Share", ">Serving", ">Cost", ">Age of data", "Reason"]}
+      columns={["Region", "Role", "State", ">Share", ">Serving", ">Cost", ...(past ? [] : [">Age of data"]), "Reason"]}
       rows={plan.regions}
       key={(row) => row.region}
     >
@@ -53,7 +58,7 @@
         <td class="number">{number(row.share * 100)}%</td>
         <td class="number">{number(row.serving)} of {number(row.instances)}</td>
         <td class="number">{duration(row.cost)}</td>
-        <td class="number">{duration(row.age)}</td>
+        {#if !past}<td class="number">{duration(row.age)}</td>{/if}
         <td class="reason">{sentence(row.share_reason || orderReason(row))}</td>
       {/snippet}
     </Table>
@@ -73,7 +78,10 @@
   >
     {#snippet cells({ endpoint, share, excluded })}
       <td><strong><Name value={endpoint?.instance ?? ""} /></strong></td>
-      <td class="mono nowrap">{endpoint && hostPort(endpoint)}</td>
+      <td class="mono nowrap">
+        {endpoint && hostPort(endpoint)}
+        {#if endpoint?.sidecar_port}<div class="muted">sidecar :{endpoint.sidecar_port}</div>{/if}
+      </td>
       <td class="nowrap">{endpoint?.region}</td>
       <td class="nowrap"><Name value={endpoint?.zone || "–"} /></td>
       {#if excluded}
@@ -84,7 +92,9 @@
         <td class="number">{number(share * 100)}%</td>
       {/if}
     {/snippet}
-    {#snippet empty()}<Empty title="There are no endpoints">Register an instance of this service.</Empty>{/snippet}
+    {#snippet empty()}{#if past}<Empty title="There were no endpoints" />{:else}<Empty title="There are no endpoints">
+          Register an instance of this service.
+        </Empty>{/if}{/snippet}
   </Table>
   {#if plan.endpoints_left_out}
     <p class="note">{number(plan.endpoints_left_out)} more are not shown. The Instances tab lists all instances.</p>

@@ -24,6 +24,7 @@
   import { serviceOf } from "./mirror.svelte";
   import Policies from "./Policies.svelte";
   import { readLimitedPlan, type Plan } from "./reach";
+  import RecentChanges from "./RecentChanges.svelte";
   import Regions from "./Regions.svelte";
   import Register from "./Register.svelte";
   import Routes from "./Routes.svelte";
@@ -67,6 +68,7 @@
       { id: "traffic", title: "Traffic", allowed: may("list", "proxy") },
       { id: "routes", title: "Routes", allowed: maySome("list", "route") },
       { id: "policies", title: "Policies" },
+      { id: "timeline", title: "Timeline" },
       { id: "history", title: "History", allowed: may("list", "service", name) },
     ].filter(({ id, allowed }) => allowed !== false && (!(ofNodes || region) || id === "instances" || id === "checks")),
   );
@@ -101,10 +103,14 @@
     <Card flush>
       <Empty title="This namespace has no catalog nodes">Consul clients and agents register them.</Empty>
     </Card>
+  {:else if service.error?.kind === "not-found" && tab === "timeline"}
+    <p class="note">This service does not exist now.</p>
+    <Timeline {name} />
   {:else if service.error?.kind === "not-found"}
     <Card flush>
       <Empty title="This service does not exist">
-        It has neither instances nor a definition in this namespace. Register an instance, or return to the
+        It has neither instances nor a definition in this namespace. Register an instance, look at its
+        <a href={href(["services", name], { tab: "timeline" })}>timeline</a>, or return to the
         <a href={href(["services"])}>list of services</a>.
       </Empty>
     </Card>
@@ -130,10 +136,12 @@
             <div>
               {#if may("list", "proxy")}<TrafficCharts by="service" {name} />{/if}
             </div>
-            <Timeline {name} />
+            <RecentChanges {name} />
           </div>
         {:else if tab === "routes"}
           <Load query={plan}>{#snippet children({ routes })}<Routes {name} {routes} />{/snippet}</Load>
+        {:else if tab === "timeline"}
+          <Timeline {name} />
         {:else if tab === "policies"}
           <Policies {name} />
         {:else if may("list", "service", name)}

@@ -1,68 +1,110 @@
-<!-- Shows the changes of a service in the last hour, newest first. -->
+<!-- Shows the changes of a service in a period, and its state at a point in time. The service may have been deleted. -->
 <script lang="ts">
-  import { api, ApiError } from "../../api/http";
-  import { query } from "../../api/query.svelte";
-  import type { GetTimelineResponse } from "../../api/types";
+  import { may } from "../../api/access.svelte";
+  import type { TimelineEvent } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import { cli, scopeFlags } from "../../components/cli";
   import Command from "../../components/Command.svelte";
+  import Field from "../../components/Field.svelte";
+  import { count, inputTime } from "../../components/format";
   import Load from "../../components/Load.svelte";
-  import Name from "../../components/Name.svelte";
-  import { scope } from "../../shell/router.svelte";
+  import { route, scope, setParams } from "../../shell/router.svelte";
+  import Events from "./Events.svelte";
+  import PastState from "./PastState.svelte";
+  import { clock, followTimeline, types } from "./timeline";
 
   let { name }: { name: string } = $props();
 
-  const path = $derived(`/timeline/${encodeURIComponent(name)}`);
-  const read = (since: string) => api.get<GetTimelineResponse>(path, { ...scope, since, limit: 50 });
-  const timeline = query(
-    () =>
-      read("1h").catch((error: unknown) => {
-        // The server rejects the period if it keeps less than an hour.
-        if (error instanceof ApiError && error.kind === "invalid") return read("");
-        throw error;
-      }),
-    { poll: 5000 },
-  );
-  const clock = (time = ""): string => new Date(time).toLocaleTimeString();
+  const periods: Record<string, string> = {
+    "15m": "Last 15 minutes",
+    "1h": "Last hour",
+    "6h": "Last 6 hours",
+    all: "All that is kept",
+    custom: "Between…",
+  };
+  const period = $derived(Object.keys(periods).find((id) => id === route.param("time")) ?? "1h");
+  const since = $derived(period === "custom" ? route.param("since") : period === "all" ? "" : period);
+  const until = $derived(period === "custom" ? route.param("until") : "");
+  const at = $derived(route.param("at"));
+
+  const range = $derived(`${since} ${until}`);
+  let loaded = $state.raw({ range: "", pages: 1 });
+  const pages = $derived(loaded.range === range ? loaded.pages : 1);
+  const timeline = followTimeline(() => ({ ...scope, name, since, until, pages }));
+
+  const type = $derived(route.param("type"));
+  const text = $derived(route.param("q").trim().toLowerCase());
+  const matches = (event: TimelineEvent): boolean =>
+    (!type || event.type === type) &&
+    [event.name, event.region, event.author, event.description, event.output].some((part) =>
+      part.toLowerCase().includes(text),
+    );
 </script>
 
-<Card title="Timeline">
+{#snippet time(label: string, param: string)}
+  <Field {label}>
+    <input
+      type="datetime-local"
+      step="1"
+      max="9999-12-31T23:59"
+      value={inputTime(route.param(param), "seconds")}
+      onchange={({ currentTarget: { value } }) => setParams({ [param]: value && (new Date(value).toJSON() ?? "") })}
+    />
+  </Field>
+{/snippet}
+
+<Card>
+  <search class="grid" aria-label="Timeline filters">
+    <Field label="When">
+      <select bind:value={() => period, (time) => setParams({ time, since: "", until: "" })}>
+        {#each Object.entries(periods) as [id, title] (id)}<option value={id}>{title}</option>{/each}
+      </select>
+    </Field>
+    {#if period === "custom"}{@render time("From", "since")}{@render time("Until", "until")}{/if}
+    <Field label="Type">
+      <select bind:value={() => type, (value) => setParams({ type: value })}>
+        {#each new Set(["", ...types, type]) as value (value)}<option {value}>{value || "Any"}</option>{/each}
+      </select>
+    </Field>
+    <Field label="Contains">
+      <input
+        type="search"
+        placeholder="Name, region or author"
+        bind:value={() => route.param("q"), (q) => setParams({ q })}
+      />
+    </Field>
+    {#if may("discover", "service", name)}{@render time("Show the state at", "at")}{/if}
+  </search>
+</Card>
+
+{#if at}<PastState {name} {at} />{/if}
+
+<Card title="Changes" description="Repeated changes of one region, instance or split share a row.">
   <Load query={timeline}>
-    {#snippet children({ events, gaps, since })}
+    {#snippet children(all)}
+      {@const events = all.events.filter(matches)}
       <div class="stack">
-        {#each gaps as { start, end } (start)}
-          <p class="note warning">No reachable node has a record from {clock(start)} to {clock(end)}.</p>
-        {/each}
-        {#if events.length}
-          <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard must be able to scroll it) -->
-          <ol aria-label="Timeline" tabindex="0">
-            {#each [...events].reverse() as event, i (i)}
-              <li>
-                <div class="muted">
-                  <time datetime={event.time} title={event.time}>{clock(event.time)}</time> ·
-                  <Name value={[event.type, event.region, event.author].filter(Boolean).join(" · ")} />
-                </div>
-                <strong><Name value={event.name} /></strong>
-                <Name value={[event.description, event.output].filter(Boolean).join(": ")} />
-              </li>
-            {/each}
-          </ol>
-        {/if}
-        <p class="muted">{events.length ? "Changes" : "No changes"} since {clock(since)}. For older ones, run:</p>
-        <Command text={cli("timeline", name, scopeFlags())} />
+        {#if timeline.error}<p class="note warning">The list could not be updated: {timeline.error.message}.</p>{/if}
+        <Events {name} {events} gaps={all.gaps} />
+        <p class="row muted">
+          {type || text ? `${events.length} of ` : ""}{count(all.events.length, "change")}
+          from {clock(all.since)} until {until ? clock(until) : "now"}.
+          {#if all.truncated}
+            The period may have older ones.
+            <button class="small" onclick={() => (loaded = { range, pages: all.pages + 1 })}>Load older changes</button>
+          {/if}
+        </p>
+        <Command
+          text={cli("timeline", name, !!since && ["--since", since], !!until && ["--until", until], scopeFlags())}
+        />
       </div>
     {/snippet}
   </Load>
 </Card>
 
 <style>
-  ol {
-    display: grid;
+  search {
+    --column: 220px;
     gap: 12px;
-    max-height: 480px;
-    margin: 0;
-    padding: 0;
-    overflow-y: auto;
-    list-style: none;
   }
 </style>

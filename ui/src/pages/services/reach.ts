@@ -6,7 +6,7 @@ import type { ExplainedRoute, ExplainResponse, Gateway, LookupResponse, Route } 
 import { pathOfRoute, pathsOfGateway, servedBy, servesRoutes, type Path } from "../traffic/paths";
 
 export type RouteRow = Omit<ExplainedRoute, "cluster">;
-export type Plan = Omit<ExplainResponse, "routes"> & { routes: RouteRow[] };
+export type Plan = Omit<ExplainResponse, "routes"> & { routes: RouteRow[]; limited?: boolean };
 
 const leadsTo = ({ branches }: Path, service: string, namespace?: string): boolean =>
   branches.some(({ to, mirror }) => !mirror && to.service === service && to.namespace === namespace);
@@ -27,16 +27,13 @@ export const listenersTo = (service: string, routes: Route[], gateway: Gateway):
     )
     .map(({ name }) => name);
 
-/** Replaces the explain API, which requires all routes. The result has no details of regions or route warnings. */
-export async function readLimitedPlan(service: string, where: Where, withRoutes: boolean): Promise<Plan> {
-  const [lookup, routes] = await Promise.all([
-    api.get<LookupResponse>(`/lookup/${encodeURIComponent(service)}`, { ...where }),
-    withRoutes ? routesTo(service, where) : [],
-  ]);
+/** Converts a current or a past lookup. The result has no details of regions, and no routes. */
+export function planOfLookup(lookup: LookupResponse): Plan {
   const totals: Record<number, number> = {};
   for (const { priority, weight } of lookup.endpoints) totals[priority] = (totals[priority] ?? 0) + weight;
   return {
     ...lookup,
+    limited: true,
     island: false,
     regions: [],
     tiers: [],
@@ -50,6 +47,18 @@ export async function readLimitedPlan(service: string, where: Where, withRoutes:
       })),
       ...lookup.excluded.map(({ endpoint, reason }) => ({ endpoint, share: 0, excluded: reason, records: [] })),
     ],
+    routes: [],
+  };
+}
+
+/** Replaces the explain API, which requires all routes. The result has no details of regions or route warnings. */
+export async function readLimitedPlan(service: string, where: Where, withRoutes: boolean): Promise<Plan> {
+  const [lookup, routes] = await Promise.all([
+    api.get<LookupResponse>(`/lookup/${encodeURIComponent(service)}`, { ...where }),
+    withRoutes ? routesTo(service, where) : [],
+  ]);
+  return {
+    ...planOfLookup(lookup),
     routes: routes.map((route) => ({
       ...route,
       matches: pathOfRoute({ ...route, hosts: ["*"] }).matches,

@@ -4,8 +4,9 @@
   import { duration } from "../../components/format";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
-  import { href, scope, setParams } from "../../shell/router.svelte";
-  import { destinationName, shareText, type Path } from "./paths";
+  import { href, setParams } from "../../shell/router.svelte";
+  import Destinations from "./Destinations.svelte";
+  import type { Path } from "./paths";
 
   interface Props {
     paths: Path[];
@@ -34,17 +35,7 @@
       </a>
     </td>
     <td class="mono"><Name value={path.matches} /></td>
-    <td>
-      {#each path.branches as branch, i (i)}
-        <div>
-          <a href={href(["services", branch.to.service], { namespace: branch.to.namespace })}>
-            <Name value={destinationName(branch.to, scope.namespace)} />
-          </a>
-          {#if path.branches.length > 1}<span class="muted nowrap">{shareText(branch)}</span>{/if}
-        </div>
-      {/each}
-      <span class="muted"><Name value={path.answer} /></span>
-    </td>
+    <td><Destinations {path} /></td>
     {#if measured}
       <td class="number">{now ? rate(now.requests_per_second) : "–"}</td>
       <td class="number">{now?.requests_per_second ? percent(now.error_percent) : "–"}</td>

@@ -36,7 +36,7 @@ export interface Path {
 
 type Target = { service: string; namespace?: string; port: string; region?: string };
 
-function destination({ service, namespace: other, port, region = "" }: Target, own: string): Destination {
+export function destination({ service, namespace: other, port, region = "" }: Target, own: string): Destination {
   const namespace = other || own;
   return { id: ["service", namespace, service, port, region].join("/"), service, namespace, port, region };
 }

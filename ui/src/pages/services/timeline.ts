@@ -1,0 +1,81 @@
+// Reads the changes of a service, and folds those that repeat.
+import type { Where } from "../../api/access.svelte";
+import { api, ApiError } from "../../api/http";
+import { query, type Query } from "../../api/query.svelte";
+import type { GetTimelineResponse, TimelineEvent } from "../../api/types";
+
+/** The times are in RFC 3339, or durations before now. */
+export interface Search extends Where {
+  name: string;
+  since: string;
+  until?: string;
+  /** The least number of requests to make, if there are that many events. */
+  pages?: number;
+}
+
+/** Unlike in a response, the newest event is first. */
+export type Timeline = GetTimelineResponse & { pages: number };
+
+export const types = ["instance", "health", "region", "policy", "drain", "spill"];
+
+const folded = ["health", "region", "spill"];
+/** A run has at least this many events, at most this many milliseconds apart. */
+const [shortestRun, longestPause] = [4, 300_000];
+/** A search continues for this many further pages until it has this many rows. */
+const [extraPages, enoughRows] = [4, 50];
+
+/** Groups events, newest first, into rows. A row is one event, or a run of changes of something that flaps. */
+export function fold(events: TimelineEvent[]): TimelineEvent[][] {
+  const open = new Map<string, TimelineEvent[]>();
+  const runs = events.map((event) => {
+    if (!folded.includes(event.type)) return [event];
+    const key = JSON.stringify([event.type, event.region, event.name]);
+    let run = open.get(key);
+    if (!run || Date.parse(run.at(-1)!.time!) - Date.parse(event.time!) > longestPause) open.set(key, (run = []));
+    run.push(event);
+    return run;
+  });
+  return runs.flatMap((run, i) => (run.length < shortestRun ? [[events[i]]] : run[0] === events[i] ? [run] : []));
+}
+
+async function read({ name, pages: least = 1, ...params }: Search): Promise<Timeline> {
+  const get = () => api.get<GetTimelineResponse>(`/timeline/${encodeURIComponent(name)}`, { ...params, limit: 1000 });
+  let page = await get().catch((error: unknown) => {
+    // The server rejects a duration that is longer than its retention period.
+    if (ApiError.from(error).field !== "since" || !/^\d+[mh]$/.test(params.since)) throw error;
+    params.since = "";
+    return get();
+  });
+  const all = { ...page, events: [...page.events].reverse(), pages: 1 };
+  while (page.truncated && all.pages < least + extraPages) {
+    if (all.pages >= least && fold(all.events).length >= enoughRows) break;
+    // The next page repeats the events at the boundary. If they fill a page, it must start before them.
+    const boundary = page.since!;
+    const stuck = page.events.at(-1)?.time === boundary;
+    params.until = stuck ? new Date(Date.parse(boundary) - 1).toISOString() : boundary;
+    page = await get();
+    const newer = all.events.filter(({ time }) => stuck || time !== boundary);
+    all.events = [...newer, ...[...page.events].reverse()];
+    all.gaps = [...page.gaps, ...all.gaps];
+    [all.since, all.truncated] = [page.since, page.truncated];
+    all.pages++;
+  }
+  return all;
+}
+
+/** Keeps a timeline current, with one request per five seconds on average. A period that has ended is read once. */
+export function followTimeline(search: () => Search): Query<Timeline> {
+  let polls = 0;
+  const timeline: Query<Timeline> = query(() => read(search()), {
+    poll: 5000,
+    pollIf: () => !search().until && ++polls % (timeline.data?.pages ?? 1) === 0,
+    keep: true,
+  });
+  return timeline;
+}
+
+/** Formats a time in the browser's zone, with the date unless that is today. */
+export function clock(text = ""): string {
+  const time = new Date(text);
+  return time.toDateString() === new Date().toDateString() ? time.toLocaleTimeString() : time.toLocaleString();
+}
