@@ -50,7 +50,9 @@ test("channels, quarantine, verification and a cut link in three regions @long",
   await expect(
     page.getByRole("img", { name: /3 links, 1 of them cut/ }).getByText("cut", { exact: true }),
   ).toBeVisible();
-  await expect(page.getByRole("listitem").filter({ hasText: "dc3 is away" })).toContainText("federation links");
+  await expect(page.getByRole("listitem").filter({ hasText: "dc3 is away" })).toContainText(
+    /supercluster federation (links|status)/,
+  );
   await review(page, "overview-cut");
   await regions.sh(`supercluster dev heal ${dev}`);
   await expect(page.getByRole("img", { name: /none of them cut/ })).toBeVisible();
