@@ -198,6 +198,9 @@ func (s txnSize) with(x Item) txnSize {
 		ops = 2 // the put also ends a rollout
 		if m.GetRollout() != nil {
 			s.bytes += rolloutOverhead
+			if mayProtect(x.Kind) {
+				s.bytes += proto.Size(m) // for a new target, the policy is written with its rollout
+			}
 		}
 	case *pb.Instance:
 		ops = registrationOps(len(m.GetChecks())) + presumedChecks(m)

@@ -24,6 +24,8 @@ type Condition struct {
 	CreateOnly bool
 	// AtOnce: a traffic policy is written without the rollout that it asks for.
 	AtOnce bool
+	// firstRoute: the transaction also writes the first route to the target of a traffic policy.
+	firstRoute bool
 }
 
 func (c Condition) check() error {

@@ -59,7 +59,7 @@ func PinPolicy(v *View, t *record.Txn, ref Ref) error {
 
 // stage changes the put of a traffic policy into the start of a rollout, if the policy asks for one and differs from the stable version.
 // Any other put ends the rollout of the policy.
-func stage(v *View, t *record.Txn, atOnce bool) error {
+func stage(v *View, t *record.Txn, c Condition) error {
 	key, value := t.Then[0].Key, t.Then[0].Value
 	p, ok := decodePolicy(key.Kind.Name(), value)
 	if !ok {
@@ -68,13 +68,21 @@ func stage(v *View, t *record.Txn, atOnce bool) error {
 	in, _ := v.NamespaceNamed(key.Tenant, key.Namespace)
 	ref := Ref{in, key.Kind, key.Name}
 	stable, exists := findPolicy[*PolicyView](v, key.Kind, in.Tenant, in.Namespace, key.Name)
-	if atOnce || p.GetRollout() == nil || exists && sameSettings(stable.Policy, p) {
+	if c.AtOnce || p.GetRollout() == nil || exists && sameSettings(stable.Policy, p) {
 		t.Then = append(t.Then, remove(rolloutKey(key)))
 		return nil
 	}
 	if exists && stable.Target != in.targetOf(p.GetTarget()) {
 		return fault.Field(key.Kind.Name()+".target", "is currently %s, and a rollout cannot change it", stable.Target).
 			WithHint("create a policy with a different name for the new target, or apply this policy with `supercluster apply --at-once`")
+	}
+	if !exists && mayProtect(key.Kind) && (c.firstRoute || v.lacksTarget(in.targetOf(p.GetTarget()))) {
+		promoted := newRollout(v, ref, value, t.Writer) // scripts wait for a rollout
+		promoted.State, promoted.Reason = pb.RolloutState_ROLLOUT_STATE_PROMOTED, reasonNewTarget
+		guard(t, key, 0)
+		stored, err := encode(promoted)
+		t.Then = append(t.Then, put(rolloutKey(key), stored))
+		return err
 	}
 	if last, ok := v.Rollout(ref); ok && !last.Promoted() && proto.Equal(last.Candidate.Policy, p) {
 		if !last.Running() {

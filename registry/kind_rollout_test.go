@@ -4,6 +4,8 @@ import (
 	"sync"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/memregion"
@@ -60,5 +62,50 @@ func TestWith_ShowsAPolicyWithRollout(t *testing.T) {
 func TestProxyKey_NeverChanges(t *testing.T) {
 	if got := registry.ProxyKey(registry.NamespaceOf("", ""), "edge-1"); got != 0x799d910b1ab91f2e {
 		t.Errorf("got %#x", got)
+	}
+}
+
+func TestRollout_NewTargetsAreProtectedAtOnce(t *testing.T) {
+	const route, service, namespace = pb.TargetKind_TARGET_KIND_ROUTE, pb.TargetKind_TARGET_KIND_SERVICE, pb.TargetKind_TARGET_KIND_NAMESPACE
+	item := func(kind record.Kind, name string, m proto.Message) registry.Item {
+		return registry.Item{Ref: registry.RefTo(kind, "", "", name), Message: m}
+	}
+	shop := item(record.KindRoute, "shop", &pb.Route{Name: "shop", Hosts: []string{"shop.example"}, Service: "web"})
+	web := item(record.KindService, "web", &pb.Service{Name: "web"})
+	for name, tt := range map[string]struct {
+		target       *pb.Target
+		before, with []registry.Item
+		rolls        bool
+	}{
+		"a new route":                  {target: &pb.Target{Kind: route, Name: "shop"}, with: []registry.Item{shop}},
+		"a later route":                {target: &pb.Target{Kind: route, Name: "shop"}},
+		"an existing route":            {&pb.Target{Kind: route, Name: "shop"}, []registry.Item{shop}, []registry.Item{shop}, true},
+		"the first route to a service": {&pb.Target{Kind: service, Name: "web"}, []registry.Item{web}, []registry.Item{shop}, false},
+		"an existing service":          {&pb.Target{Kind: service, Name: "web"}, []registry.Item{web}, nil, true},
+		"a service with a route":       {&pb.Target{Kind: service, Name: "web"}, []registry.Item{shop}, []registry.Item{shop}, true},
+		"a namespace's first route":    {target: &pb.Target{Kind: namespace}, with: []registry.Item{shop}},
+		"a namespace with a route":     {&pb.Target{Kind: namespace}, []registry.Item{shop}, []registry.Item{shop}, true},
+	} {
+		s := memregion.New(t)
+		apply := func(items []registry.Item) bool {
+			op, rolling, err := registry.PutItemsOp(s.View(), items, false, registry.Write{})
+			if err == nil {
+				err = registry.Outcome(op, s.Do(op))
+			}
+			if err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+			return len(rolling) > 0
+		}
+		if tt.before != nil {
+			apply(tt.before)
+		}
+		allow := []*pb.AccessRule{{Clients: []string{"10.0.0.0/8"}}}
+		guard := item(record.KindAccess, "inside", &pb.Access{Name: "inside", Target: tt.target, Allow: allow, Rollout: &pb.Rollout{}})
+		rolls := apply(append(tt.with, guard))
+		r, ok := s.View().Rollout(guard.Ref)
+		if stored := s.View().WrittenAt(guard.Ref) != 0; rolls != tt.rolls || stored == tt.rolls || !ok || r.Promoted() == tt.rolls {
+			t.Errorf("%s: rolls out: %t, stored: %t, rollout: %v", name, rolls, stored, r)
+		}
 	}
 }

@@ -258,7 +258,7 @@ func PutResourceOp(v *View, in *pb.Resource, c Condition, w Write) (record.Op, p
 		op.Txn.Compare, op.Txn.Else = []record.Compare{absent(key)}, []record.TxnOp{peek(key)}
 	}
 	if _, traffic := m.Interface().(TrafficPolicy); traffic && err == nil {
-		err = stage(v, op.Txn, c.AtOnce)
+		err = stage(v, op.Txn, c)
 	}
 	return op, out, err
 }

@@ -21,6 +21,8 @@ type Draft struct {
 	step   *step
 	write  Write
 	atOnce bool
+	// together are the items of the current transaction.
+	together []Item
 	// lastID is the id of the last tenant or namespace that the draft created. The store counts
 	// up from 1, and drafts count down.
 	lastID uint32
@@ -43,6 +45,7 @@ func (d *Draft) View() *View {
 // Release prepares the writes of one transaction: it frees the targets and credentials that the
 // items give up, so that other items can take them whatever their order.
 func (d *Draft) Release(items []Item) {
+	d.together = items
 	for _, x := range items {
 		if !d.releases(x) {
 			continue
@@ -83,7 +86,8 @@ func (d *Draft) Put(x Item) (op record.Op, stored proto.Message, err error) {
 	if in, ok := x.Message.(*pb.Instance); ok {
 		op, stored, err = d.register(in)
 	} else {
-		op, stored, err = PutResourceOp(d.step.next, x.Resource(), Condition{AtOnce: d.atOnce}, d.write)
+		c := Condition{AtOnce: d.atOnce, firstRoute: !d.atOnce && d.step.next.getsFirstRoute(x, d.together)}
+		op, stored, err = PutResourceOp(d.step.next, x.Resource(), c, d.write)
 	}
 	switch {
 	case err != nil:

@@ -88,11 +88,17 @@ func TestSurvival_RolloutCommandsAndTheSetting(t *testing.T) {
 	_, all := startGroupRegions(t, 3)
 	dc1, dc2, dc3 := all[0], all[1], all[2]
 	const running, disable = `the rollout of access policy "all" is in progress`, "namespace federate default --survive node"
-	dc1.apply("{kind: route, name: all, hosts: ['*'], answer: {status: 200}}\n---\n%s", accessPolicy("GET", "{}"))
+	dc1.apply("{kind: route, name: all, hosts: ['*'], answer: {status: 200}}")
+	dc1.apply("%s", accessPolicy("GET", "{}"))
 	dc2.rejects(enableSurvival+" --dry-run", running)
 	dc2.rejects(enableSurvival, running)
 	dc2.do("rollout promote access all")
 	dc2.succeeds(enableSurvival)
+
+	dc2.checkInput("{kind: route, name: new, hosts: [new.example], answer: {status: 200}}\n---\n"+
+		"{kind: limit, name: new, target: {kind: route, name: new}, rates: [{requests: 1}], rollout: {}}", "apply -f -", true, "limit new written")
+	dc3.checkInput("", "rollout status limit new --wait 1m", true, "promoted at once")
+	dc2.do("delete limit new")
 
 	dc2.checkInput(accessPolicy("PUT", "{}"), "apply -f -", true, "is rolling out")
 	for _, r := range all {

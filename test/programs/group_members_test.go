@@ -70,8 +70,9 @@ func (g groupOfServers) shows(r *fleet.Region, input, line, pattern string) stri
 func TestGroup_RolloutLeavesARegionWithoutMajority(t *testing.T) {
 	g := startGroupOfServers(t, []string{"eu", "us", "ap"}, 3, 1, 1)
 	eu, us := g.Regions[0], g.Regions[1]
-	g.shows(eu, "{kind: route, name: all, hosts: ['*'], answer: {status: 200}}\n---\n"+
-		"{kind: access, name: all, target: {kind: route, name: all}, allow: [{methods: [GET]}], rollout: {}}", "apply -f -", "is rolling out")
+	g.shows(eu, "{kind: route, name: all, hosts: ['*'], answer: {status: 200}}", "apply -f -", "written")
+	g.shows(eu, "{kind: access, name: all, target: {kind: route, name: all}, allow: [{methods: [GET]}], rollout: {}}",
+		"apply -f -", "is rolling out")
 	g.shows(eu, "", "traffic status", "rolling-out")
 	if out := g.shows(us, "", "traffic status", ""); strings.Contains(out, "rolling-out") {
 		t.Fatalf("both regions try the new version: %s", out)
