@@ -72,7 +72,7 @@ func (e Explainer) Explain(ctx context.Context, q *pb.ExplainRequest, _ ...grpc.
 	var checks errgroup.Group
 	checking, stop := context.WithCancel(ctx)
 	checks.Go(func() error { return e.region.healthChecks().Run(checking) })
-	e.region.publish(ctx)
+	e.region.publish(ctx, e.region.current)
 	stop()
 	if err := checks.Wait(); err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ const (
 
 // follow serves the current configuration, and then each valid version of the files, until ctx ends.
 func (r *Region) follow(ctx context.Context) {
-	r.publish(ctx)
+	r.publish(ctx, r.current)
 	poll(ctx, maxProxyWait, r.xds.Ready)
 	if rejected := r.current.Rejected; rejected != nil {
 		r.cfg.Reloaded(Report{}, rejected)
@@ -97,7 +97,7 @@ func (r *Region) FallBack(ctx context.Context, reason error) (Report, bool) {
 // apply gives the proxy the current configuration, and then removes the services that it no longer has.
 func (r *Region) apply(ctx context.Context) Report {
 	report := r.current.Report
-	changed, retiring := r.publish(ctx)
+	changed, retiring := r.publishRestricted(ctx)
 	rejections := r.awaitProxy(ctx)
 	if retiring > 0 {
 		lifecycle.Sleep(ctx, retireDelay)
@@ -109,13 +109,13 @@ func (r *Region) apply(ctx context.Context) Report {
 	return report
 }
 
-// publish commits the current configuration. The proxy receives it once the new instances have been checked, because
+// publish commits a configuration. The proxy receives it once the new instances have been checked, because
 // they count as critical until then.
-func (r *Region) publish(ctx context.Context) (changed, retiring int) {
+func (r *Region) publish(ctx context.Context, c *configuration) (changed, retiring int) {
 	acmeRegion{r}.savePairs()
 	r.store.hold(true)
 	defer r.store.hold(false)
-	changed, retiring = r.store.replace(r.current, r.current.retires)
+	changed, retiring = r.store.replace(c, c.retires)
 	poll(ctx, maxCheckWait, func() bool { return checked(r.store.latest.View()) })
 	return changed, retiring
 }
