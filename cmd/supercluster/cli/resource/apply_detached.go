@@ -76,6 +76,9 @@ func (p *pruner) checkDetachedGuards(ctx context.Context, obsolete []registry.Re
 		}
 		strict := p.r.prune || p.r.backends[serviceOfRoute(x.item().Ref)].isWanted()
 		stored, err := p.storedEntry(ctx, x.item().Ref, entries)
+		if err == nil && stored.Message == nil {
+			err = p.checkRenamed(ctx, x, leaving)
+		}
 		if err == nil {
 			p.warnOfNarrowed(ctx, x, stored, leaving)
 			err = p.checkEntry(ctx, x, stored, pruned, leaving)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -39,6 +40,40 @@ func checkCopiedGuards(all, kept []applied) error {
 	}
 	if len(problems) > 0 {
 		return fault.List(fault.Invalid, problems)
+	}
+	return nil
+}
+
+// checkRenamed rejects a new route that is a protected one under another name, and has no such policy. A route that gets no requests
+// yet passes unless the files have the policy, so that a script can write its own policy next. It skips what it cannot read.
+func (p *pruner) checkRenamed(ctx context.Context, x *applied, leaving map[registry.Ref]bool) error {
+	route, ok := x.message.(*pb.Route)
+	if !ok {
+		return nil
+	}
+	e := entrancesOf(x.item())[0]
+	// The server has compared the route with all others, so most routes need no reads.
+	warnings := strings.Join(x.warnings, "\n")
+	takesOver := strings.Contains(warnings, "the requests that this route takes over")
+	if len(e.services) == 0 || !takesOver && !slices.ContainsFunc(x.warnings, shadowedBy.MatchString) {
+		return nil
+	}
+	normal, _ := registry.Normal(x.kind, route) // the server has validated it
+	guards, _ := p.guards(ctx, e.NamespaceKey, leaving)
+	for _, g := range guards {
+		old := g.target()
+		replaces := func(o guard) bool { return o.Kind == g.Kind && e.has(o) }
+		if old.Kind != record.KindRoute || p.documents[old] || leaving[old] || !takesOver && g.document == nil ||
+			!strings.Contains(warnings, fmt.Sprintf("route %q", old.Name)) || slices.ContainsFunc(guards, replaces) {
+			continue
+		}
+		stored, _ := p.storedEntry(ctx, old, 1)
+		was, _ := stored.Message.(*pb.Route)
+		if sameMatch(registry.Item{Message: normal}, stored) && slices.Equal(was.GetListeners(), route.GetListeners()) {
+			text := fmt.Sprintf("it has the match of route %s, and would serve its requests without %s %s", old.Name, g.Kind.Name(), g.Name)
+			return fault.New(fault.Invalid, "%s", x.problem(text)).
+				WithHint("add such a policy for route %s to the files, or delete %s %s first", x.name, g.Kind.Name(), g.Name)
+		}
 	}
 	return nil
 }
