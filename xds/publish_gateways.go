@@ -132,9 +132,12 @@ func (p *publisher) leaveGateway(ks *kindState, g *gateway, c *client) {
 }
 
 // certificateSecret returns the empty secret for a certificate of a gateway, and the reason if the gateway must not
-// use it. Such a secret has another name, because proxies keep the last content of one that is only missing.
+// use it. Such a secret, and that of a deleted certificate, has another name, because proxies keep the last content of one that
+// is only missing.
 func certificateSecret(v *registry.View, g registry.GatewayKey, name string) (_ *resources.Resource, unused string) {
-	if unused = registry.WhyUnused(v, g, name); unused != "" {
+	ref := registry.CertificateRef(g.NamespaceKey, name)
+	_, exists := v.Certificate(ref.NamespaceKey, ref.Name)
+	if unused = registry.WhyUnused(v, g, name); unused != "" || !exists {
 		name += " (not usable)"
 	}
 	return &resources.Resource{Name: resources.CertificateName(g.Namespace, name)}, unused
