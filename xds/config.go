@@ -112,7 +112,7 @@ type Limits struct {
 	Gate           time.Duration // longest wait of routes for clusters in flight; default 5 s
 	Linger         time.Duration // how long an Envoy keeps a cluster that no route leads to; default 30 s
 	Reread         time.Duration // time until proxies read the files of certificates again; default 1 h
-	Retry          time.Duration // the same after a file was missing or wrong; default 30 s
+	Retry          time.Duration // the same after a file was missing or wrong, and for a port that was in use; default 30 s
 	TryAgain       time.Duration // time until a version that clients rejected is sent again; default 10 min
 	Rebalance      time.Duration // time between two comparisons with the streams of other nodes; default 1 s
 	Load           time.Duration // longest wait of a request for a host that its sidecar loads on demand; default 20 s

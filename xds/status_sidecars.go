@@ -3,7 +3,6 @@ package xds
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"supercluster/registry"
 	"supercluster/xds/ir"
@@ -53,7 +52,7 @@ func (s *session) inboundWarning(v *registry.View) string {
 		return instance + " has no sidecar port, so calls bypass this sidecar: register it with --sidecar-port"
 	case !open:
 		return "the sidecar port of " + instance + " is closed, because its configuration is invalid: see the server's log"
-	case strings.Contains(rejection, "cannot bind"), strings.Contains(rejection, "cannot listen"):
+	case isBindFailure(rejection):
 		return fmt.Sprintf("the sidecar cannot bind port %d of %s: free the port, or set --sidecar-bind if %s is not an address of the sidecar's host",
 			i.Instance.GetSidecarPort(), instance, i.Addr)
 	}

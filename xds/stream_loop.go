@@ -119,7 +119,7 @@ func (st *stream) pump(s *session) error {
 	var expired <-chan time.Time
 	for {
 		st.followNamespaces(s)
-		reread := earliest(s.reread(time.Now()), st.renewIdentity(s, time.Now()))
+		reread := earliest(earliest(s.reread(time.Now()), s.rebind(time.Now())), st.renewIdentity(s, time.Now()))
 		again, err := st.flush(s)
 		if err != nil {
 			return err

@@ -387,7 +387,7 @@ func (s *session) handleAnswer(sub *subscription, nonce string, rejected bool, t
 		s.acceptance.resendCompleted(&s.subscriber, s.acceptance.accept(sub, now))
 	}
 	s.traceAnswer(sub, rejected, text)
-	if sub.typ == resources.Secret {
-		s.wake() // the handler has the timer of reread
+	if sub.typ == resources.Secret || sub.typ == resources.Listener && len(sub.rejected) > 0 {
+		s.wake() // the handler has the timer of reread and rebind
 	}
 }
