@@ -108,3 +108,8 @@ func (p Policy) OfCaller(caller string) (own Policy, byRequest bool) {
 	})
 	return own, byRequest
 }
+
+// ReadsRequests reports whether an effective rule of a port depends on the request.
+func (p Policy) ReadsRequests() bool {
+	return slices.ContainsFunc(p.Effective(), readsRequests) || slices.ContainsFunc(p.Vetoes, Policy.ReadsRequests)
+}

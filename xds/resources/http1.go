@@ -24,6 +24,9 @@ func envoyUpgrades(protocols []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(protocols[:at], commonUpgrades, protocols[at+1:]))))
 }
 
+// InboundUpgrades returns the protocols besides WebSocket that an Envoy sidecar forwards to its application.
+func InboundUpgrades() []*routev3.RouteAction_UpgradeConfig { return upgradeConfigs(commonUpgrades) }
+
 func upgradeConfigs(protocols []string) (all []*routev3.RouteAction_UpgradeConfig) {
 	for _, protocol := range protocols {
 		all = append(all, &routev3.RouteAction_UpgradeConfig{UpgradeType: protocol})

@@ -68,6 +68,7 @@ type Guards struct {
 	ofRequests    *anypb.Any
 	ofConnections *connectionGuard
 	list          *allowList
+	byRequest     *bool
 }
 
 // NewGuards returns the guards of a policy.
@@ -82,6 +83,14 @@ func (g *Guards) requests() (*anypb.Any, error) {
 		g.ofRequests = rules
 	}
 	return g.ofRequests, nil
+}
+
+// readRequests reports whether the policy has HTTP rules. It is valid on nil.
+func (g *Guards) readRequests() bool {
+	if g != nil && g.byRequest == nil {
+		g.byRequest = new(g.policy.ReadsRequests())
+	}
+	return g != nil && *g.byRequest
 }
 
 func (g *Guards) allowList() allowList {

@@ -301,6 +301,9 @@ func (i *Instance) host(p Port, rules *anypb.Any) *routev3.VirtualHost {
 	if i.Transparent {
 		host.RequestHeadersToAdd = callerAddress()
 	}
+	if len(i.access) == 0 && !i.Guards.readRequests() { // no rule sees what follows a switch of protocols
+		host.GetRoutes()[1].GetRoute().UpgradeConfigs = resources.InboundUpgrades()
+	}
 	host.TypedPerFilterConfig = map[string]*anypb.Any{rbacFilter: rules}
 	return host
 }

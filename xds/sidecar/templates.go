@@ -28,6 +28,7 @@ type shape struct {
 	proxyProtocol   pb.ProxyProtocol
 	strict, private bool
 	transparent     bool
+	byRequest       bool // intentions have HTTP rules
 	http            ir.HTTPOptions
 	protocols       string // a byte for each port
 }
@@ -148,7 +149,7 @@ func (i *Instance) shape() (shape, bool) {
 		}
 		protocols[n] = byte(p.Protocol)
 	}
-	s := shape{i.Dialect, i.ProxyProtocol, i.Policy.Strict, i.Private, i.Transparent, i.HTTP, string(protocols)}
+	s := shape{i.Dialect, i.ProxyProtocol, i.Policy.Strict, i.Private, i.Transparent, i.Guards.readRequests(), i.HTTP, string(protocols)}
 	return s, i.TLS == nil && i.Guards != nil && len(i.Others)+len(i.Policy.Ports)+len(i.Access) == 0
 }
 
@@ -160,6 +161,7 @@ func (s shape) sample() *Instance {
 		Dialect: s.dialect, ProxyProtocol: s.proxyProtocol, Private: s.private, Transparent: s.transparent, HTTP: s.http,
 	}
 	i.Policy.Strict = s.strict
+	i.Guards = &Guards{policy: i.Policy, byRequest: &s.byRequest}
 	name := ""
 	for n, protocol := range []byte(s.protocols) {
 		i.Ports = append(i.Ports, Port{Name: name, Addr: netip.AddrPortFrom(address, uint16(2+n)), Protocol: pb.Protocol(protocol)})

@@ -10,12 +10,14 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/stats"
 	"supercluster/registry/intention"
+	"supercluster/registry/policy"
 	"supercluster/xds/sidecar"
 )
 
@@ -42,6 +44,10 @@ type Port struct {
 	*pb.BuiltinInboundPort
 	policy intention.Policy
 	access []access
+	// tunnels is set if nothing judges single requests, so that a switch of protocols cannot avoid it.
+	tunnels bool
+	// Unreachable is set while the last attempt to connect to a TCP port has failed.
+	Unreachable atomic.Bool
 }
 
 // access is a compiled pb.BuiltinCallerAccess.
@@ -78,6 +84,7 @@ func (l *Ports) compile(m *pb.BuiltinInboundPort) (p *Port, err error) {
 		p.policy = p.policy.ForConnections()
 	}
 	entries := m.GetAccess()
+	p.tunnels = !p.policy.ReadsRequests()
 	if len(entries) == 0 {
 		entries = []*pb.BuiltinCallerAccess{{Callers: &pb.BuiltinCallers{Everyone: true}}}
 	}
@@ -95,7 +102,7 @@ func (l *Ports) compile(m *pb.BuiltinInboundPort) (p *Port, err error) {
 		if err != nil {
 			return nil, err
 		}
-		p.access = append(p.access, a)
+		p.access, p.tunnels = append(p.access, a), p.tunnels && entry.GetRequests() == nil
 	}
 	return p, nil
 }
@@ -125,6 +132,9 @@ func (l *Ports) KeepsHeaderCase() (keeps bool) {
 
 // TCP reports whether the bytes of a connection pass unchanged.
 func (p *Port) TCP() bool { return p.GetProtocol() == pb.Protocol_PROTOCOL_TCP }
+
+// Tunnels reports whether a caller can switch to a protocol other than WebSocket.
+func (p *Port) Tunnels(protocol string) bool { return p.tunnels && policy.CanTunnel(protocol) }
 
 // Target is what a connection asks for.
 type Target struct {

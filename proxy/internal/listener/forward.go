@@ -44,6 +44,9 @@ func (c *conn) forwardTo(f *forward, client net.Conn, consumed []byte) {
 	early := &earlyData{client: client, bytes: consumed}
 	endpoint, backend := c.connect(f, entry, early)
 	if backend == nil {
+		if f.unreachable != nil && entry.Failure == "UF,URX" && c.ctx.Err() == nil {
+			f.unreachable.Store(true)
+		}
 		return
 	}
 	defer endpoint.Leave(true, false)

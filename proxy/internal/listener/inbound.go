@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/rawio"
+	"supercluster/proxy/internal/accesslog"
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/inbound"
 	"supercluster/proxy/internal/upstream"
@@ -76,6 +77,9 @@ func (c *conn) prepareInbound(raw net.Conn) (stream net.Conn, consumed []byte) {
 		stream, consumed = &replayed{rawio.Replayed{Conn: rawio.Direct(stream), Pending: consumed}}, nil
 	}
 	if mutual {
+		if c.passed && port.Unreachable.Load() && !c.reaches(port, raw) {
+			return nil, nil
+		}
 		if stream = c.identify(stream, port); stream == nil {
 			return nil, nil
 		}
@@ -87,6 +91,20 @@ func (c *conn) prepareInbound(raw net.Conn) (stream net.Conn, consumed []byte) {
 		return nil, nil
 	}
 	return stream, consumed
+}
+
+// reaches reports whether an application that was down accepts connections again. Until then, handshakes must fail, because only that
+// makes a caller try another instance. An application that is up sees no connection before its caller is verified.
+func (c *conn) reaches(port *inbound.Port, client net.Conn) bool {
+	to := &forward{shares: onlyCluster(port.GetCluster()), attempts: 1}
+	endpoint, backend := c.connect(to, &accesslog.Connection{Conn: &c.info}, &earlyData{client: client})
+	if backend == nil {
+		return false
+	}
+	backend.Close()
+	endpoint.Leave(true, false)
+	port.Unreachable.Store(false)
+	return true
 }
 
 // inspect reports whether a connection starts with a ClientHello, and reads its server name. Whatever else it starts
@@ -189,6 +207,6 @@ func (c *conn) forwardInbound(client net.Conn, consumed []byte) {
 	}
 	defer g.Connection().BeginConnection(c.start)()
 	if !g.Closed() { // the caller's proxy has the timeouts
-		c.forwardTo(&forward{shares: onlyCluster(g.Port.GetCluster()), attempts: 1}, client, consumed)
+		c.forwardTo(&forward{shares: onlyCluster(g.Port.GetCluster()), attempts: 1, unreachable: &g.Port.Unreachable}, client, consumed)
 	}
 }

@@ -70,6 +70,9 @@ type settings struct {
 
 // forward is a destination of connections or datagrams.
 type forward struct {
+	// unreachable, if not nil, is set when no attempt to connect has succeeded.
+	unreachable *atomic.Bool
+
 	shares        shares
 	passthrough   bool
 	clients       clients

@@ -98,6 +98,14 @@ func (f *forwarding) allows(protocol string) bool {
 	})
 }
 
+// switchIfOffered passes on the offer of another protocol. HTTP/2 has only extended CONNECT, which stands for a GET without a body.
+func switchIfOffered(q *message.Request, to *upstream.Cluster) error {
+	if q.Offer != "" && (!to.HTTP2() || q.Method == http.MethodGet && q.Body == nil) {
+		return q.Switch()
+	}
+	return nil
+}
+
 func (f *forwarding) toCluster(q *message.Request) *message.Response {
 	return f.send(q, f.cluster.Value(), forward.Destination{}, "")
 }
@@ -127,11 +135,8 @@ func (f *forwarding) send(q *message.Request, cluster string, to forward.Destina
 	if !f.edit(q) {
 		return badRequest(q)
 	}
-	// HTTP/2 has only extended CONNECT, which stands for a GET without a body.
-	if q.Offer != "" && (!to.Cluster.HTTP2() || q.Method == http.MethodGet && q.Body == nil) {
-		if err := q.Switch(); err != nil {
-			return q.Aborted(err)
-		}
+	if err := switchIfOffered(q, to.Cluster); err != nil {
+		return q.Aborted(err)
 	}
 	if cookie == "" {
 		to.Hash, to.Hashed, cookie = f.hash(q) // as in Envoy, the changed request selects the endpoint

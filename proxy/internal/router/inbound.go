@@ -81,6 +81,9 @@ func (t *Table) sendToApplication(r *message.Request, p *pb.BuiltinInboundPort) 
 		return unreached(r.FailBecause(upstream.ErrNoCluster, "NC", http.StatusServiceUnavailable, ""))
 	}
 	r.SetIdleTimeout(0)
+	if err := switchIfOffered(r, cluster); err != nil {
+		return r.Aborted(err)
+	}
 	res := forward.Send(r, forward.Destination{Cluster: cluster}, &toApplication)
 	switch flag := r.Failure[strings.LastIndexByte(r.Failure, ',')+1:]; {
 	case !res.Local:
@@ -110,7 +113,7 @@ func (h *inboundHandler) Serve(r *message.Request) *message.Response {
 }
 
 func (h *inboundHandler) respond(r *message.Request) *message.Response {
-	r.Client, r.Listener, r.Offer = r.Conn.Remote, h.settings.GetName(), ""
+	r.Client, r.Listener = r.Conn.Remote, h.settings.GetName()
 	caller, _ := r.Conn.Caller.(*inbound.Caller)
 	grant := h.ports.Grant(caller)
 	switch {
@@ -120,8 +123,10 @@ func (h *inboundHandler) respond(r *message.Request) *message.Response {
 		return noRoute(r)
 	case !normalizeCall(r, grant.Port):
 		return badRequest(r)
-	case r.Upgrade != "" && r.Upgrade != message.WebSocket:
+	case r.Upgrade != "" && r.Upgrade != message.WebSocket && !grant.Port.Tunnels(r.Upgrade):
 		return r.Reply(http.StatusForbidden, "")
+	case r.Offer != "" && !grant.Port.Tunnels(r.Offer):
+		r.Offer = ""
 	}
 	describeCaller(r, caller)
 	verdict := grant.Decide(r)
