@@ -106,9 +106,8 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 			"`supercluster region unfence`, restored tokens can only show the status; use a client certificate or `supercluster rbac reset`")
 	}
 	if r.hasKeys {
-		all = append(all, "the backup has keys or leases, whose revisions and fencing tokens will repeat; before clients can reach the region, stop those that "+
-			"hold locks, run `supercluster kv advance-revision --by 1000000000`, and then `supercluster kv compact --current -t TENANT -n NAMESPACE` "+
-			"for each namespace with keys; see docs/operations/backup.md")
+		all = append(all, "the backup has keys or leases, so locks return to their holders of that time; before clients can reach the region, "+
+			"stop those that hold locks; see docs/operations/backup.md")
 	}
 	if hasWebhooks && !c.Webhooks.Paused {
 		all = append(all, "the restored webhooks will send events to their receivers, starting with a gap event; for a drill, set webhooks.paused on every node")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"sync/atomic"
 	"time"
 
 	"supercluster/api/core"
@@ -42,6 +43,8 @@ type Keys struct {
 	hub    hub
 	counts counts
 	sights sights
+	// newRevisions is set once no revision can repeat one that a restore has lost.
+	newRevisions atomic.Bool
 }
 
 // New returns the keys of a region. It starts nothing.

@@ -15,15 +15,13 @@ import (
 	"supercluster/registry/access"
 )
 
-// A restored region issues the revisions after its backup a second time, so a client that resumes a
-// watch from one of them may have seen writes that are lost. No watch can start at these revisions. The
-// first attempt raises the revision of the region past them, so that clients can list the keys again
-// and watch from there. The restore itself does not raise it, because the restored state must equal the
-// backup.
+// The revisions after a backup may have been issued before the restore, as fencing tokens and to watches. No watch can
+// start at them, and no key gets one. The first such watch or write raises the revision of the region past them. The restore
+// itself does not raise it, because the restored state must equal the backup.
 //
-// The history that is lost may have raised its revision too, for example after an earlier restore of
-// the same backup. Each history therefore raises it by a different amount, so that the revisions just
-// ahead of the region are unlikely to have been issued before, and a watch can wait for them.
+// The history that is lost may have raised its revision too, for example after an earlier restore of the same backup. The
+// new revision is therefore at least the time of the restore in microseconds. Earlier releases did not record that time. In a
+// history that one of them began, only watches raise the revision, by an amount that differs between histories.
 
 const (
 	// restoreGap is the number of revisions that a restore is assumed to have lost at most.
@@ -34,11 +32,14 @@ const (
 	restoreActor = "restore"
 	// restorePause delays an error on which clients retry at once.
 	restorePause = 100 * time.Millisecond
+	// restoreWait bounds the delay of a write that has to raise the revision first.
+	restoreWait = 3 * time.Second
 )
 
 // restorable is a Region that can have been restored from a backup.
 type restorable interface {
 	RestoredRevision() (revision uint64, restored bool, err error)
+	RestoreFloor() (uint64, error)
 	HistoryID() string
 }
 
@@ -66,12 +67,10 @@ func (k *Keys) mayBeLost(ctx context.Context, start uint64) (bool, error) {
 	if err != nil || !restored || start <= backup+1 {
 		return false, err
 	}
-	history := region.HistoryID()
-	if history == "" {
-		return false, fault.New(fault.Unavailable, "this node is starting")
+	safe, target, err := revisionsAfter(region, backup)
+	if err != nil {
+		return false, err
 	}
-	safe := min(backup+restoreGap, record.MaxRevision)
-	target := min(safe+uint64(crc32.ChecksumIEEE([]byte(history)))%restoreGap, record.MaxRevision)
 	now := k.Revision()
 	if now < safe || start > now+1 { // this node may be behind
 		latest, err := k.cfg.Region.Linearize(ctx)
@@ -89,12 +88,60 @@ func (k *Keys) mayBeLost(ctx context.Context, start uint64) (bool, error) {
 	return start < safe || start > now+restoreLookahead, nil
 }
 
+// revisionsAfter returns the first revision that counts as new after a restore, and the one to which the region raises its own.
+func revisionsAfter(region restorable, backup uint64) (safe, target uint64, err error) {
+	history := region.HistoryID()
+	if history == "" {
+		return 0, 0, fault.New(fault.Unavailable, "this node is starting")
+	}
+	floor, err := region.RestoreFloor()
+	safe = min(backup+restoreGap, record.MaxRevision)
+	return safe, min(max(safe+uint64(crc32.ChecksumIEEE([]byte(history)))%restoreGap, floor), record.MaxRevision), err
+}
+
+// awaitNewRevisions is called before a write of keys or leases. It waits while a restored region is not ready to raise its revision.
+func (k *Keys) awaitNewRevisions(ctx context.Context) error {
+	if k.newRevisions.Load() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, restoreWait)
+	defer cancel()
+	err := k.passLostRevisions(ctx)
+	for fault.Is(err, fault.Unavailable) && k.Leaderless() == 0 && retry.Sleep(ctx, restorePause) {
+		err = k.passLostRevisions(ctx)
+	}
+	if err != nil { // whatever became of the raise, the caller's write was not proposed
+		return fault.Wrap(fault.Unavailable, err, "the region was restored, and has not raised its revision yet; nothing was changed")
+	}
+	k.newRevisions.Store(true)
+	return nil
+}
+
+func (k *Keys) passLostRevisions(ctx context.Context) error {
+	region, ok := k.cfg.Region.(restorable)
+	if !ok {
+		return nil
+	}
+	if floor, err := region.RestoreFloor(); err != nil || floor == 0 {
+		return err
+	}
+	backup, _, err := region.RestoredRevision()
+	if err != nil {
+		return err
+	}
+	_, target, err := revisionsAfter(region, backup)
+	if err != nil || k.Revision() >= target {
+		return err
+	}
+	return k.skipTo(ctx, target)
+}
+
 // skipTo raises the revision of the region.
 func (k *Keys) skipTo(ctx context.Context, revision uint64) error {
 	if err := k.CheckRecoveryBegun(); err != nil {
 		return err
 	}
-	writer := record.Writer{Time: time.Now().UnixNano(), Actor: restoreActor, Message: "a client resumed a watch after a restore"}
+	writer := record.Writer{Time: time.Now().UnixNano(), Actor: restoreActor, Message: "a client used keys after a restore"}
 	_, err := k.cfg.Core.Writes.Apply(ctx, record.Op{Type: record.OpAdvance, Advance: &record.Advance{Revision: revision, Writer: writer}})
 	return err
 }

@@ -59,7 +59,9 @@ func TestEtcdWatch_AfterARestore(t *testing.T) {
 	})
 	restore()
 	n.whileServing(t, func() {
-		put("missed")
+		if first := put("missed"); first <= lost {
+			t.Errorf("the first write has revision %d, although %d was issued before the restore", first, lost)
+		}
 		put("next")
 		wantCompacted(running)
 		raised = put("new")
@@ -69,8 +71,10 @@ func TestEtcdWatch_AfterARestore(t *testing.T) {
 	})
 	restore()
 	n.whileServing(t, func() {
-		for range 3 { // the region passes the lost revision before its watcher returns
-			put("other")
+		for range 3 {
+			if again := put("other"); again <= raised {
+				t.Errorf("a write has revision %d, although %d was issued after the first restore", again, raised)
+			}
 		}
 		wantValue(kept, "kept")
 		wantValue(kept+1, "other")
