@@ -30,7 +30,7 @@ type storage interface {
 	put(ctx context.Context, name string, r io.Reader) error
 	get(ctx context.Context, name string) (io.ReadCloser, error)
 	readAt(ctx context.Context, name string, p []byte, offset int64) (int, error)
-	rename(ctx context.Context, from, to string) error
+	rename(ctx context.Context, from, to string, size int64) error
 	remove(ctx context.Context, name string) error
 	list(ctx context.Context, fn func(name string, size int64) error) error
 	close()
@@ -154,7 +154,7 @@ func (a *Archive) PutEntry(ctx context.Context, write func(io.Writer) (name stri
 	if e.Size, err = a.readBack(ctx, partial, sent.Sum(nil)); err != nil {
 		return e, err
 	}
-	return e, a.storage.rename(ctx, partial, e.Name)
+	return e, a.storage.rename(ctx, partial, e.Name, e.Size)
 }
 
 func (a *Archive) readBack(ctx context.Context, name string, want []byte) (size int64, err error) {

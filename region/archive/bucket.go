@@ -26,6 +26,9 @@ const (
 	partSize     = 8 << 20
 	defaultStall = 30 * time.Second
 	attempts     = 3 // of each request
+	// maxCopy is the most that S3 copies in one request. A larger object is copied in parts of copyPartSize.
+	maxCopy      = 5 << 30
+	copyPartSize = 256 << 20
 )
 
 // virtualHostCodes are the error codes with which Huawei OBS, Alibaba OSS and Tencent COS reject
@@ -117,11 +120,17 @@ func (b *bucket) readAt(ctx context.Context, name string, p []byte, offset int64
 	return n, b.fault("reading", err)
 }
 
-// rename copies within the bucket, which S3 allows up to 5 GiB.
-func (b *bucket) rename(ctx context.Context, from, to string) error {
-	_, err := b.client.CopyObject(ctx, minio.CopyDestOptions{Bucket: b.name, Object: b.prefix + to}, minio.CopySrcOptions{Bucket: b.name, Object: b.prefix + from})
+// rename copies within the bucket.
+func (b *bucket) rename(ctx context.Context, from, to string, size int64) (err error) {
+	source := minio.CopySrcOptions{Bucket: b.name, Object: b.prefix + from}
+	if size <= maxCopy {
+		_, err = b.client.CopyObject(ctx, minio.CopyDestOptions{Bucket: b.name, Object: b.prefix + to}, source)
+		err = b.fault("copying", err)
+	} else {
+		err = b.copyParts(ctx, source.Object, b.prefix+to, size)
+	}
 	if err != nil {
-		return b.fault("copying", err)
+		return err
 	}
 	_ = b.remove(ctx, from) // the backup is stored; Sweep tries again and reports a failure
 	return nil

@@ -48,7 +48,7 @@ func (d folder) readAt(_ context.Context, name string, p []byte, offset int64) (
 	return n, d.fault(err)
 }
 
-func (d folder) rename(_ context.Context, from, to string) error {
+func (d folder) rename(_ context.Context, from, to string, _ int64) error {
 	return d.fault(atomicfile.Rename(d.path(from), d.path(to)))
 }
 

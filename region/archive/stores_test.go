@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -83,5 +84,36 @@ func TestBucket_ErrorsOfStores(t *testing.T) {
 	env = map[string]string{"AWS_ENDPOINT_URL": "https://storage.googleapis.com", "AWS_REGION": "auto"}
 	if err := openMocked(t, env, respond(404, "NoSuchKey")).Remove(t.Context(), file("a", 0, 10)); err != nil {
 		t.Errorf("removing a missing object: %v", err)
+	}
+}
+
+func TestBucket_RenamesALargeFileInParts(t *testing.T) {
+	const size = 6<<30 + 1
+	var copied int64
+	completed := false
+	env := map[string]string{"AWS_ENDPOINT_URL": "https://s3.example", "AWS_REGION": "eu"}
+	a := openMocked(t, env, func(r *http.Request) (*http.Response, error) {
+		body := ""
+		switch query := r.URL.Query(); {
+		case query.Has("uploads"):
+			body = "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>"
+		case query.Has("partNumber"):
+			var first, last int64
+			must(fmt.Sscanf(r.Header.Get("X-Amz-Copy-Source-Range"), "bytes=%d-%d", &first, &last))
+			if first != copied || last-first >= 5<<30 {
+				return errorResponse(400, "InvalidRange")
+			}
+			copied, body = last+1, "<CopyPartResult><ETag>e</ETag></CopyPartResult>"
+		case query.Has("uploadId") && r.Method == http.MethodPost:
+			completed, body = true, "<CompleteMultipartUploadResult><Bucket>backups</Bucket></CompleteMultipartUploadResult>"
+		case r.Method == http.MethodPut:
+			return errorResponse(400, "InvalidRequest")
+		default:
+			return errorResponse(404, "NoSuchKey")
+		}
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body))}, nil
+	})
+	if err := a.storage.rename(t.Context(), "partial", "final", size); err != nil || copied != size || !completed {
+		t.Errorf("got %v, copied %d of %d bytes, completed: %v", err, copied, int64(size), completed)
 	}
 }

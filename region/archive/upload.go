@@ -24,16 +24,39 @@ func (b *bucket) put(ctx context.Context, name string, r io.Reader) error {
 			minio.PutObjectOptions{DisableContentSha256: b.unchunked()})
 		return b.fault("writing", err)
 	}
+	return b.multipart(ctx, key, func(id string) error { return b.putParts(ctx, key, id, &part, r) })
+}
+
+// multipart begins an upload, and aborts it if send fails.
+func (b *bucket) multipart(ctx context.Context, key string, send func(id string) error) error {
+	core := minio.Core{Client: b.client}
 	id, err := core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{})
 	if err != nil {
 		return b.fault("writing", err)
 	}
-	if err = b.putParts(ctx, key, id, &part, r); err != nil {
+	if err = send(id); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanLimit)
 		defer cancel()
 		_ = core.AbortMultipartUpload(ctx, b.name, key, id) // otherwise the bucket's lifecycle rule does
 	}
 	return err
+}
+
+// copyParts copies an object that is too large for one request.
+func (b *bucket) copyParts(ctx context.Context, from, to string, size int64) error {
+	return b.multipart(ctx, to, func(id string) error {
+		core := minio.Core{Client: b.client}
+		var parts []minio.CompletePart
+		for at := int64(0); at < size; at += copyPartSize {
+			part, err := core.CopyObjectPart(ctx, b.name, from, b.name, to, id, len(parts)+1, at, min(copyPartSize, size-at), nil)
+			if err != nil {
+				return b.fault("copying", err)
+			}
+			parts = append(parts, part)
+		}
+		_, err := core.CompleteMultipartUpload(ctx, b.name, to, id, parts, minio.PutObjectOptions{})
+		return b.fault("copying", err)
+	})
 }
 
 // putParts uploads part and then the rest of r, and completes the upload.
