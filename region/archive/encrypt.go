@@ -26,7 +26,8 @@ func Recipients(keys []string) ([]age.Recipient, error) {
 	return all, nil
 }
 
-func encrypt(w io.Writer, recipients []age.Recipient, write func(io.Writer) error) error {
+// Encrypt passes what write writes to w, encrypted if there are recipients.
+func Encrypt(w io.Writer, recipients []age.Recipient, write func(io.Writer) error) error {
 	if len(recipients) == 0 {
 		return write(w)
 	}

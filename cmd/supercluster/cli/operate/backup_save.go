@@ -9,16 +9,107 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"filippo.io/age"
+
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/atomicfile"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
+	"supercluster/region/record"
 )
 
+// backupTarget is where and how a manual backup is stored.
+type backupTarget struct {
+	out        string
+	access     archive.Access
+	recipients []age.Recipient
+}
+
+// followSchedules adopts the recipients of the schedules that write to the same location.
+func (t *backupTarget) followSchedules(ctx context.Context, a *cli.App, c *cli.Client) error {
+	if t.out == standardStream {
+		return nil
+	}
+	listing, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
+	defer cancel()
+	all, err := cli.Pages(func(token string) ([]*pb.Resource, string, error) {
+		r, err := c.Resources.ListResources(listing, &pb.ListResourcesRequest{
+			Kind: record.KindBackupSchedule.Name(), Read: c.Read, PageSize: cli.PageSize, PageToken: token,
+		})
+		return r.GetResources(), r.GetNextPageToken(), err
+	})
+	if err != nil { // this may be the last chance to make a backup
+		t.warnIfOthersAreEncrypted(ctx, a)
+		return nil
+	}
+	var keys []string
+	for _, r := range all {
+		if s := r.GetBackupSchedule(); len(s.GetRecipients()) > 0 && sameLocation(s.GetTo(), t.out) {
+			keys = append(keys, s.GetRecipients()...)
+			a.Remark("encrypting the backup for the recipients of schedule %s, which writes to the same location", s.GetName())
+		}
+	}
+	t.recipients, err = archive.Recipients(slices.Compact(slices.Sorted(slices.Values(keys))))
+	return err
+}
+
+// warnIfOthersAreEncrypted is for a backup whose recipients are unknown.
+func (t *backupTarget) warnIfOthersAreEncrypted(ctx context.Context, a *cli.App) {
+	if t.out == standardStream {
+		return
+	}
+	at, err := archive.Open(t.out, t.access)
+	if err != nil {
+		return // the backup reports it
+	}
+	defer at.Close()
+	if files, err := at.List(ctx); err == nil && slices.ContainsFunc(files, func(f archive.File) bool { return f.Encrypted }) {
+		a.Remark("warning: this backup is not encrypted like the others in %s, because the schedules cannot be read; "+
+			"to encrypt it, pipe `--out -` through age", t.out)
+	}
+}
+
+func sameLocation(x, y string) bool {
+	if archive.IsBucket(x) || archive.IsBucket(y) {
+		return strings.TrimRight(x, "/") == strings.TrimRight(y, "/")
+	}
+	first, err := os.Stat(x)
+	second, other := os.Stat(y)
+	return err == nil && other == nil && os.SameFile(first, second)
+}
+
+// write is copyBackup with the encryption of the target. The size of the result is that of the stored file.
+func (t *backupTarget) write(
+	ctx context.Context, a *cli.App, from backupProducer, w io.Writer, explain func(error) error,
+) (backupText, error) {
+	var made backupText
+	stored := &countingWriter{w: w}
+	err := archive.Encrypt(stored, t.recipients, func(w io.Writer) (err error) {
+		made, err = copyBackup(ctx, a, from, w, explain)
+		return err
+	})
+	made.Size = stored.size
+	if stored.err != nil {
+		return made, explain(stored.err)
+	}
+	return made, err
+}
+
+func (t *backupTarget) name(h *backup.Header) string {
+	name := fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format("20060102T150405.000Z"), h.Revision, backup.Suffix)
+	if len(t.recipients) > 0 {
+		name += archive.EncryptedSuffix
+	}
+	return name
+}
+
 // saveBackup stores a backup where --out says, and prints what it is of.
-func saveBackup(ctx context.Context, a *cli.App, from backupProducer, out string, access archive.Access) (err error) {
+func saveBackup(ctx context.Context, a *cli.App, from backupProducer, to *backupTarget) (err error) {
+	out := to.out
 	var made backupText
 	report := a
 	switch {
@@ -29,9 +120,9 @@ func saveBackup(ctx context.Context, a *cli.App, from backupProducer, out string
 		made, err = copyBackup(ctx, a, from, a.Out, cli.WriteError)
 		made.File, report = out, a.ReportingOnStderr()
 	case archive.IsBucket(out):
-		made, err = backupToBucket(ctx, a, from, out, access)
+		made, err = backupToBucket(ctx, a, from, to)
 	default:
-		made, err = backupToFolder(ctx, a, from, out)
+		made, err = backupToFolder(ctx, a, from, to)
 	}
 	if err != nil {
 		return err
@@ -67,12 +158,9 @@ func copyBackup(ctx context.Context, a *cli.App, from backupProducer, w io.Write
 	return made, err
 }
 
-func backupName(h *backup.Header) string {
-	return fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format("20060102T150405.000Z"), h.Revision, backup.Suffix)
-}
-
 // backupToFolder writes a backup under a name that says that it is not finished, and gives it its name at the end.
-func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, dir string) (made backupText, err error) {
+func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, to *backupTarget) (made backupText, err error) {
+	dir := to.out
 	// The folder comes first: the server begins at once when it is asked, and pins its state.
 	_, missing := os.Stat(dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -91,10 +179,10 @@ func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, dir st
 			}
 		}
 	}()
-	if made, err = copyBackup(ctx, a, from, file, func(err error) error { return backupFault(dir, err) }); err != nil {
+	if made, err = to.write(ctx, a, from, file, func(err error) error { return backupFault(dir, err) }); err != nil {
 		return made, err
 	}
-	made.File = filepath.Join(dir, backupName(made.Backup))
+	made.File = filepath.Join(dir, to.name(made.Backup))
 	if err = errors.Join(file.Sync(), file.Close()); err == nil {
 		err = atomicfile.Rename(file.Name(), made.File)
 	}
@@ -106,8 +194,8 @@ func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, dir st
 
 // backupToBucket goes through a temporary file, because the server drops a client that pauses for
 // as long as the upload of one part may take.
-func backupToBucket(ctx context.Context, a *cli.App, from backupProducer, target string, access archive.Access) (made backupText, err error) {
-	bucket, err := archive.Open(target, access)
+func backupToBucket(ctx context.Context, a *cli.App, from backupProducer, to *backupTarget) (made backupText, err error) {
+	bucket, err := archive.Open(to.out, to.access)
 	if err != nil {
 		return made, err
 	}
@@ -121,17 +209,17 @@ func backupToBucket(ctx context.Context, a *cli.App, from backupProducer, target
 	if err := os.Remove(file.Name()); err != nil { // so that nothing stays if the process is killed
 		return made, explain(err)
 	}
-	if made, err = copyBackup(ctx, a, from, file, explain); err != nil {
+	if made, err = to.write(ctx, a, from, file, explain); err != nil {
 		return made, err
 	}
 	stored, err := bucket.PutEntry(ctx, func(w io.Writer) (string, error) {
 		_, err := io.Copy(w, io.NewSectionReader(file, 0, made.Size))
-		return backupName(made.Backup), err
+		return to.name(made.Backup), err
 	})
 	if warning := bucket.Warning(); warning != "" {
 		a.Remark("warning: %s", warning)
 	}
-	made.File = strings.TrimRight(target, "/") + "/" + stored.Name
+	made.File = strings.TrimRight(to.out, "/") + "/" + stored.Name
 	return made, err
 }
 
