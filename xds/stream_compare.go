@@ -92,11 +92,14 @@ func (s *session) lacksVersion(t resources.Type, versions map[string]string, exa
 	}
 	for name, text := range versions {
 		version, marks := resources.ParseMarks(text)
+		if t == resources.Listener {
+			marks.Holds = 0 // its socket protects nothing
+		}
 		switch own := served[name]; {
 		case own == nil && s.working != nil: // it has not asked for the host again yet
-		case own == nil && (exact || marks.Security != 0):
+		case own == nil && (exact || lacksMarks(resources.Marks{}, marks)):
 			return true
-		case own != nil && (exact && own.version != version || marks.Security != 0 && own.marks.Security != marks.Security):
+		case own != nil && (exact && own.version != version || lacksMarks(own.marks, marks)):
 			return true
 		}
 	}
@@ -109,26 +112,33 @@ func (s *session) lacksRoutes(versions map[string]string) bool {
 	defer s.mu.Unlock()
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
-	var ofHosts uint64
+	var ofHosts resources.Marks
 	if s.inside {
 		for _, host := range s.wildcards[resources.VirtualHost].members {
-			ofHosts = addSecurity(ofHosts, host.served())
+			ofHosts = addMarks(ofHosts, host.served())
 		}
 	}
 	for name, text := range versions {
 		own := ofHosts
 		if e := s.tenant.tables[resources.Route].entries[name]; e != nil && e.exists && sidecar.IsInbound(name) {
-			own = e.served().marks.Security
+			own = e.served().marks
 		}
-		if _, marks := resources.ParseMarks(text); marks.Security != 0 && marks.Security != own {
+		if _, marks := resources.ParseMarks(text); lacksMarks(own, marks) {
 			return true
 		}
 	}
 	return false
 }
 
-// addSecurity adds a virtual host to the mark of a route configuration. The order of the hosts does not matter.
-func addSecurity(sum uint64, host *encoded) uint64 { return sum + host.marks.Security }
+// lacksMarks reports whether a client's resource has protection, limits or transforms that differ from those of the region.
+func lacksMarks(own, held resources.Marks) bool {
+	return held.Security != 0 && held.Security != own.Security || held.Holds != 0 && held.Holds != own.Holds
+}
+
+// addMarks adds a virtual host to the marks of a route configuration. The order of the hosts does not matter.
+func addMarks(sum resources.Marks, host *encoded) resources.Marks {
+	return resources.Marks{Security: sum.Security + host.marks.Security, Holds: sum.Holds + host.marks.Holds}
+}
 
 // mayBeAhead reports whether another region may have sent a client writes that this one has not received from their home.
 func (st *stream) mayBeAhead(c *client) bool {

@@ -37,7 +37,7 @@ type failoverRig struct {
 	t                                          *testing.T
 	registry                                   *registryOf
 	stalled, unshared, frozen, lost, takenOver atomic.Bool
-	removed, stuck                             atomic.Bool
+	removed, stuck, unfilled                   atomic.Bool
 	missed                                     atomic.Int64
 }
 
@@ -63,6 +63,10 @@ func (f *failoverRig) SameHomes(*registry.View, registry.NamespaceKey, [16]byte)
 
 func (f *failoverRig) HasWrites(*registry.View, registry.NamespaceKey, time.Time) (bool, error) {
 	return f.takenOver.Load(), nil
+}
+
+func (f *failoverRig) HasPolicies(*registry.View, registry.NamespaceKey) (bool, error) {
+	return !f.unfilled.Load(), nil
 }
 
 func (f *failoverRig) Missed([16]byte) (time.Duration, bool) {
@@ -500,4 +504,12 @@ func TestFailover_GuestLeavesToRenewItsCertificate(t *testing.T) {
 			t.Errorf("%d streams have ended after %v", len(st.done), after)
 		}
 	}
+}
+
+func TestFailover_GuestKeepsLimitsAndTransformsThatNeverLeftItsRegion(t *testing.T) {
+	f := newFailoverRig(t)
+	stream := f.open(failoverHello("dc2"), holding(lds, "l"), marked(rds, "r", resources.Marks{Holds: 1}), holding(eds, "web"))
+	f.receives(stream, cds, eds)
+	f.takenOver.Store(true)
+	f.receives(stream, lds)
 }

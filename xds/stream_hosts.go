@@ -196,14 +196,14 @@ func (h *hostForms) routesInside(of *audience, a *acceptance) *encoded {
 		return shared
 	}
 	messages, hosts := make([][]byte, len(set.members)), make(map[string]*encoded, len(set.members))
-	security := uint64(0)
+	var marks resources.Marks
 	for n, host := range set.members {
 		form := h.form(host, a)
-		messages[n], hosts[host.name], security = form.expanded().message, form, addSecurity(security, form)
+		messages[n], hosts[host.name], marks = form.expanded().message, form, addMarks(marks, form)
 	}
 	routes := of.hosts.RoutesWith(messages)
-	if security != 0 {
-		routes = resources.Rewrap(resources.Route, routes.Name, routes.Version, resources.Marks{Security: security}, routes.Message)
+	if marks != (resources.Marks{}) {
+		routes = resources.Rewrap(resources.Route, routes.Name, routes.Version, marks, routes.Message)
 	}
 	made := encodedOf(routes)
 	made.hosts = hosts

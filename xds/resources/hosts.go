@@ -83,7 +83,7 @@ func (b *HostBatch) VirtualHost(h ir.Host) (*Resource, error) {
 	}
 	m.Metadata = w.linkOf(h)
 	m.Name = w.Name(h.Name) // Envoy removes a host by its own name, not by that of the resource
-	r, missing, err := b.encode(m)
+	r, missing, err := b.encode(m, &h)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -20,6 +21,8 @@ type HostBatch struct {
 	routes map[sharedKey]*sharedRoute
 	// protection has the result of protectionParts for each entry in routes.
 	protection map[*routev3.Route][]string
+	// hashes has the hash of each limit and transform that rulesMark has seen.
+	hashes map[proto.Message]string
 	// missing are the features that the shared routes of the current host lack.
 	missing Features
 	plain   shapes[ir.Host]
@@ -79,7 +82,7 @@ func (b *HostBatch) entries(r *ir.Route, retry retries, build func() ([]*routev3
 }
 
 // encode completes a virtual host, of whose entries only the shared ones are ready.
-func (b *HostBatch) encode(m *routev3.VirtualHost) (*Resource, Features, error) {
+func (b *HostBatch) encode(m *routev3.VirtualHost, h *ir.Host) (*Resource, Features, error) {
 	all := m.GetRoutes()
 	m.Routes = slices.DeleteFunc(slices.Clone(all), func(entry *routev3.Route) bool {
 		_, shared := b.protection[entry]
@@ -105,7 +108,35 @@ func (b *HostBatch) encode(m *routev3.VirtualHost) (*Resource, Features, error) 
 	if err != nil {
 		return nil, 0, err
 	}
-	return r.marked(VirtualHost, Marks{Security: digest(parts)}), missing | b.missing, nil
+	return r.marked(VirtualHost, Marks{Security: digest(parts), Holds: b.rulesMark(h)}), missing | b.missing, nil
+}
+
+// rulesMark returns Marks.Holds of a virtual host. It covers the policies and not their filters, which also change with instances.
+func (b *HostBatch) rulesMark(h *ir.Host) uint64 {
+	var parts []string
+	add := func(route string, p *ir.Policies) {
+		if p.Limit != nil || p.Transform != nil {
+			parts = append(parts, route, b.hashOf(p.Limit), b.hashOf(p.Transform))
+		}
+	}
+	for n := range h.Routes {
+		r := &h.Routes[n]
+		add(r.Name, &r.Policies)
+		for at := range r.Backends {
+			add(r.Name, &r.Backends[at].Policies)
+		}
+	}
+	return digest(parts)
+}
+
+func (b *HostBatch) hashOf(policy proto.Message) string {
+	if b.hashes == nil {
+		b.hashes = map[proto.Message]string{}
+	}
+	if b.hashes[policy] == "" {
+		b.hashes[policy] = VersionText(digest([]string{envoyconf.Deterministic(policy)}))
+	}
+	return b.hashes[policy]
 }
 
 // adapt translates a virtual host in place for the dialect, and returns the features that it had to leave out.

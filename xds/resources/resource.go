@@ -197,7 +197,8 @@ func appendString(b []byte, field protowire.Number, s string) []byte {
 type Marks struct {
 	// Security is a hash of the protection that a virtual host or listener enforces; 0 if it has none.
 	Security uint64
-	// Holds is a hash of the socket of a gateway's listener, or of the name of the secret in a slot.
+	// Holds is a hash of the socket of a gateway's listener, of the name of the secret in a slot, or of the limits and transforms
+	// of a virtual host. Unlike Security, a rejected change of those does not close the host.
 	Holds uint64
 	// Generation is part of the names of a listener's separate filters; 0 if it has none.
 	Generation uint64

@@ -285,8 +285,8 @@ func TestResource_BothFieldsHoldTheSameMessage(t *testing.T) {
 		if err != nil || !proto.Equal(body, message(t, r)) {
 			t.Errorf("%s: the delta field holds another message: %v", name, err)
 		}
-		version, ok := ParseVersion(got.GetVersion())
-		if got.GetName() != r.Name || !ok || version != r.Version {
+		version, marks := ParseMarks(got.GetVersion())
+		if got.GetName() != r.Name || marks != r.Marks || version != r.Version {
 			t.Errorf("%s: name %q, version %q", name, got.GetName(), got.GetVersion())
 		}
 		if !bytes.HasSuffix(r.Delta, r.SotW) {
