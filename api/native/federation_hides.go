@@ -61,8 +61,11 @@ func (api *API) hidesNothing(ctx context.Context, tenant, namespace uint32, p *p
 		return err
 	}
 	hidden, err := api.cfg.Federation.Hides(tenant, namespace, p, removed)
-	if err != nil || len(hidden) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(hidden) == 0 {
+		return api.shadowsNothing(ctx, tenant, namespace, p)
 	}
 	var all []string
 	for _, h := range hidden {
@@ -81,6 +84,28 @@ func (api *API) hidesNothing(ctx context.Context, tenant, namespace uint32, p *p
 	}
 	return fault.New(fault.Conflict, "the new home of %s would start without the existing records: %s", what, strings.Join(all, "; ")).
 		WithHint("save the records that you need so that you can write them to the new home, then repeat the command with --force (`force` in the API); if the current home is permanently lost, use --adopt to take over its records")
+}
+
+// shadowsNothing refuses a change of homes after which a local policy would apply instead of the one of its home.
+func (api *API) shadowsNothing(ctx context.Context, tenant, namespace uint32, p *pb.Placement) error {
+	admin, ok := api.cfg.Federation.(federation.Admin)
+	if !ok {
+		return nil
+	}
+	keys, err := admin.Shadowing(tenant, namespace, p)
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	counts := map[record.Kind]int{}
+	for _, k := range keys {
+		counts[k.Kind]++
+	}
+	what, k := countsOf(counts), keys[0]
+	if core.CallFrom(ctx).Principal.Allows(core.About(access.VerbGet, registry.RefTo(k.Kind, p.GetTenant(), p.GetNamespace(), k.Name))) {
+		what += fmt.Sprintf(", such as %s %q", k.Kind.Name(), k.Name)
+	}
+	return fault.New(fault.Conflict, "local policies would shadow those of the same names in the new home, even its deny rules: %s", what).
+		WithHint("repeat the command with --force (`force` in the API), and then run `supercluster delete KIND NAME --no-forward` for each")
 }
 
 // countsOf says how many records of each kind are hidden.
@@ -282,7 +307,7 @@ func (p *preview) placement(ctx context.Context, x *pb.Placement) error {
 	if err := p.api.checkPlacing(ctx, registry.NamespaceOf(tenant.Name, namespace.name), x.GetPrefix(), home); err != nil {
 		return err
 	}
-	x = &pb.Placement{Prefix: strings.TrimPrefix(x.GetPrefix(), "/"), Home: x.GetHome()}
+	x = &pb.Placement{Namespace: namespace.name, Prefix: strings.TrimPrefix(x.GetPrefix(), "/"), Home: x.GetHome()}
 	all, err := admin.Hides(tenant.ID, namespace.id, x, x.GetHome() == "")
 	if err != nil {
 		return err
@@ -290,7 +315,11 @@ func (p *preview) placement(ctx context.Context, x *pb.Placement) error {
 	for _, h := range all {
 		p.add(h)
 	}
-	p.RequiresForce = len(all) > 0
+	shadowing, err := admin.Shadowing(tenant.ID, namespace.id, x)
+	if err != nil {
+		return err
+	}
+	p.RequiresForce = len(all)+len(shadowing) > 0
 	left, err := admin.LeftoversOf(tenant.ID, namespace.id, x.GetPrefix(), x.GetHome())
 	if left.RemovedHome != "" {
 		p.rest = append(p.rest, fmt.Sprintf("without --adopt, the hidden records of the removed region %q are given up", left.RemovedHome))

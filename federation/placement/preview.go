@@ -1,9 +1,11 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -206,4 +208,51 @@ func (tb *Table) Adoptable(tenant, namespace uint32, prefix string, own bool) (c
 		return state.EachAdoptable(r, p.Home, tenant, ns.Namespace, func(k *record.FeedKey) { add(k.Kind, k.Name, true) })
 	})
 	return counts, err
+}
+
+// Shadowing returns the local policies that a change of placements would put in front of policies of their new home, as far as
+// those have arrived. p has the name of the namespace, and no home if the placement is deleted.
+func (tb *Table) Shadowing(tenant, namespace uint32, p *pb.Placement) (all []record.Key, err error) {
+	var home [16]byte
+	if p.GetHome() != "" {
+		if home, err = tb.peers.RegionID(p.GetHome()); err != nil {
+			return nil, err
+		}
+	}
+	err = tb.here.Read(func(r state.Reader) error {
+		regions, err := state.Regions(r)
+		if err != nil {
+			return err
+		}
+		now, found, err := state.ReadFederated(r, tenant, namespace)
+		if err != nil {
+			return err
+		} else if !found {
+			now = &record.FederatedNamespace{}
+		}
+		next := placedAnew(now, regions, p.GetPrefix(), home, p.GetHome() == "")
+		moved := map[uint32]map[record.FeedKey]record.Key{} // by the new home
+		err = eachPlaced(r, tenant, namespace, p.GetPrefix(), func(rec *record.Record) error {
+			k, to := rec.Key, next.Home(rec.Key.Name).Home
+			if rec.Origin == (record.Origin{}) && state.IsPolicy(k.Kind) && to > state.AliasSelf && to != now.Home(k.Name).Home {
+				if moved[to] == nil {
+					moved[to] = map[record.FeedKey]record.Key{}
+				}
+				k.Name = strings.Clone(k.Name)
+				moved[to][record.FeedKey{Kind: k.Kind, Name: k.Name}] = k
+			}
+			return nil
+		})
+		for to, local := range moved {
+			err = cmp.Or(err, state.EachAdoptable(r, to, tenant, p.GetNamespace(), func(k *record.FeedKey) {
+				name := record.FeedKey{Kind: k.Kind, Name: k.Name}
+				if key, collides := local[name]; collides {
+					all = append(all, key)
+					delete(local, name)
+				}
+			}))
+		}
+		return err
+	})
+	return all, err
 }
