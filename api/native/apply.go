@@ -223,7 +223,7 @@ func (c *documentCheck) put(ctx context.Context, draft *registry.Draft, i uint32
 func (c *documentCheck) warnOfLosses(ctx context.Context) {
 	for i, x := range c.items {
 		if entry, ok := x.Message.(*pb.Config); ok && c.homes[i].Region == "" && c.results[i].GetError() == nil {
-			c.results[i].Warnings = append(c.results[i].Warnings, c.api.droppedFormat(ctx, x.Ref, entry.GetFormat())...)
+			c.results[i].Warnings = append(c.results[i].Warnings, c.api.configWarnings(ctx, x.Ref, entry.GetFormat(), entry.GetValue())...)
 		}
 		if secret, ok := x.Message.(*pb.Secret); ok && c.results[i].GetError() == nil {
 			c.results[i].Warnings = append(c.results[i].Warnings, c.api.droppedSettings(x.Ref, secret)...)

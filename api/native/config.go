@@ -1,6 +1,7 @@
 package native
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"supercluster/internal/global/overrides/overrideapi"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/rbac"
 )
 
 // configService holds config entries. Its writes do not wait for the view, as entries are read from the store,
@@ -26,7 +28,7 @@ type configService struct {
 func (s configService) PutConfig(ctx context.Context, req *pb.PutConfigRequest) (*pb.PutConfigResponse, error) {
 	in := req.GetConfig()
 	key := registry.NamespaceOf(in.GetTenant(), in.GetNamespace()).Config(in.GetName())
-	warnings := s.api.droppedFormat(ctx, key.Ref(), in.GetFormat())
+	warnings := s.api.configWarnings(ctx, key.Ref(), in.GetFormat(), in.GetValue())
 	call, cond := core.CallFrom(ctx), registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly()}
 	write, err := s.api.core.Writes.PrepareConfig(ctx, call.Caller, key.Ref(), in, cond, req.GetOptions())
 	if err != nil {
@@ -53,6 +55,16 @@ func (s configService) respondToPut(ctx context.Context, done *core.Written, war
 		resp.Header = s.finishAnswer(ctx, resp.Config, done)
 	}
 	return resp, nil
+}
+
+// configWarnings returns the warnings about a put, before it runs. A token in the value is stored, because values are opaque.
+func (api *API) configWarnings(ctx context.Context, ref registry.Ref, format pb.Format, value []byte) []string {
+	warnings := api.droppedFormat(ctx, ref, format)
+	if bytes.Contains(value, []byte(rbac.TokenPrefix)) && rbac.ContainsToken(string(value)) {
+		warnings = append(warnings, "the value contains an API token, which every reader of the entry and every backup then has; "+
+			"revoke it, and store its replacement with `supercluster secret put`")
+	}
+	return warnings
 }
 
 // droppedFormat returns a warning if a put without a format would turn a structured entry into text.
@@ -226,7 +238,7 @@ func (s configService) droppedFormats(ctx context.Context, req *pb.TxnRequest, o
 	for _, op := range ops {
 		if put := op.GetPut(); put != nil {
 			ref := registry.RefTo(record.KindConfig, req.GetTenant(), req.GetNamespace(), put.GetName())
-			for _, w := range s.api.droppedFormat(ctx, ref, put.GetFormat()) {
+			for _, w := range s.api.configWarnings(ctx, ref, put.GetFormat(), put.GetValue()) {
 				warnings = append(warnings, "config "+put.GetName()+": "+w)
 			}
 		}

@@ -34,7 +34,8 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 		return nil, err
 	}
 	cond := registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly(), AtOnce: req.GetAtOnce()}
-	dropped := r.api.droppedFormat(ctx, ref, req.GetResource().GetConfig().GetFormat())
+	entry := req.GetResource().GetConfig()
+	dropped := r.api.configWarnings(ctx, ref, entry.GetFormat(), entry.GetValue())
 	dropped = append(dropped, r.api.droppedSettings(ref, req.GetResource().GetSecret())...)
 	dropped = append(dropped, r.api.placementWarnings(ctx, ref, req.GetResource())...)
 	before := r.api.cfg.Views.View()
