@@ -45,7 +45,7 @@ func (u *uncommitted) applyTo(v *registry.View) *registry.View {
 }
 
 // Observed returns views that include the results which this node cannot commit. Those do not change the revision, so the
-// views suit only clients that do not follow revisions, such as those of DNS and xDS.
+// views suit only clients that take the endpoints of a service as a whole, such as those of DNS, xDS and lookups.
 func (r *Runner) Observed() Views { return observedViews{r} }
 
 type observedViews struct{ r *Runner }

@@ -87,7 +87,7 @@ func (a *pendingAPI) assemble(ctx context.Context, cfg server.Config) (err error
 func newAPIAssembly(e env, api *pendingAPI) feature {
 	c := e.config
 	cfg := server.Config{
-		RegionName: c.Region, Node: c.Node, Version: e.version, Dev: e.dev, Queue: e.gated,
+		RegionName: c.Region, Node: c.Node, Version: e.version, Dev: e.dev, Queue: e.gated, Observed: e.observed,
 		Limits: server.Limits{Limits: core.Limits{
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),
 			Watches: c.Limits.Watches,

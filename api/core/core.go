@@ -72,6 +72,8 @@ type Config struct {
 	Views   Views
 	Homes   Homes   // nil: every record is this region's own
 	Sources Sources // nil: nothing is known of the age of other regions' copies
+	// Observed has the view with the results of checks that this node cannot commit. It may be nil.
+	Observed interface{ View() *registry.View }
 	// Group is nil if the region has no identity. Spread is set only in a group.
 	Group  Group
 	Spread func(context.Context, record.Positions)

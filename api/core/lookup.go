@@ -40,6 +40,11 @@ func (r *Reads) Plan(ctx context.Context, q Question) (*Planned, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.cfg.Observed != nil {
+		if observed := r.cfg.Observed.View(); observed.At() == v.At() { // the header describes that state
+			v.View = observed
+		}
+	}
 	return r.planIn(ctx, v, header, r.Reach(), q)
 }
 

@@ -85,6 +85,8 @@ type Config struct {
 	Rollouts   native.Rollouts // needed once a rollout is listed
 	Heartbeats core.Heartbeats // nil: heartbeats are unsupported
 	Sources    core.Sources    // nil: nothing is known of the age of other regions' copies
+	// Observed has the results of checks that this node cannot commit, for lookups and subscriptions. It may be nil.
+	Observed subscribe.Observed
 	// Reach gives how this region reaches the others, for lookups; nil: they stand by name.
 	Reach func() *plan.Reach
 	// ReachChanged returns a channel that is closed when Reach changes. It may be nil.
@@ -284,7 +286,7 @@ func (s *Server) createAPIs() (err error) {
 		cores, groupKeys = groupStores{cfg.Group}, groupStores{cfg.Group}
 	}
 	if s.core, err = core.New(core.Config{
-		Group: cores, Spread: cfg.Spread,
+		Group: cores, Spread: cfg.Spread, Observed: cfg.Observed,
 		Region: cfg.Region, Views: cfg.Views, Homes: cfg.Homes, Sources: cfg.Sources, Reach: cfg.Reach,
 		SharedAccess: cfg.SharedAccess, Heartbeats: cfg.Heartbeats, Secrets: cfg.Secrets, RegionName: cfg.RegionName, Node: cfg.Node,
 		Traced: cfg.Tracer != nil, Stopping: s.stopping, Limits: cfg.Limits.Limits, Log: cfg.Log, Meter: cfg.Meter,
@@ -310,7 +312,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	subscriptions, err := subscribe.New(subscribe.Config{
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Homes: cfg.Homes, Reach: cfg.Reach, ReachChanged: cfg.ReachChanged,
-		Sources: cfg.Sources, RegionName: cfg.RegionName, Limits: cfg.Limits.Limits, Meter: cfg.Meter,
+		Observed: cfg.Observed, Sources: cfg.Sources, RegionName: cfg.RegionName, Limits: cfg.Limits.Limits, Meter: cfg.Meter,
 	})
 	if err != nil {
 		return err

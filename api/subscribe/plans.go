@@ -22,6 +22,9 @@ type plans struct {
 }
 
 func newPlans(cfg Config) *plans {
+	if cfg.Observed == nil {
+		cfg.Observed = cfg.Views
+	}
 	return &plans{cfg: cfg, services: map[registry.ServiceKey]*planned{}}
 }
 
@@ -75,7 +78,7 @@ func (p *plans) leave(s *subscription) {
 
 func (p *plans) followView(ctx context.Context) {
 	var failover registry.FailoverVersion
-	_ = p.cfg.Views.Follow(ctx, func(v *registry.View, c registry.Changes) error { // fails only if this function does
+	_ = p.cfg.Observed.Follow(ctx, func(v *registry.View, c registry.Changes) error { // fails only if this function does
 		if now := registry.FailoverVersionOf(v); c.All || c.Regions || c.Tenancy || now != failover {
 			failover = now
 			p.refreshAll(c.All || c.Regions)
@@ -128,7 +131,7 @@ func (p *plans) refresh(x *planned, force bool) {
 // update plans a service again if its inputs have changed, publishes the results that differ, and
 // returns the view that it used. The caller holds x.planning, so results follow the order of the views.
 func (p *plans) update(x *planned, force bool) *registry.View {
-	v, reach := p.cfg.Views.View(), p.cfg.Reach()
+	v, reach := p.cfg.Observed.View(), p.cfg.Reach()
 	service, _ := v.Service(x.key)
 	// The state of other regions matters only to a service that has instances there.
 	remote := service != nil && len(service.Instances) > len(service.Local())

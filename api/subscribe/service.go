@@ -35,11 +35,19 @@ type Views interface {
 	core.Follower
 }
 
+// Observed provides views with the results of checks that this node cannot commit. Package health implements it.
+type Observed interface {
+	View() *registry.View
+	core.Follower
+}
+
 // Config holds the dependencies of a Service. Fields without a comment are required.
 type Config struct {
 	Core   *core.Core
 	Region Region
 	Views  Views
+	// Observed is used for the endpoints of services. The default is Views.
+	Observed Observed
 	// Homes is nil if the region has no incarnations.
 	Homes core.Homes
 	// Sources is nil if the ages of the copies of other regions are not tracked.
