@@ -10,6 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"google.golang.org/grpc/codes"
+
 	"supercluster/proxy/internal/failures"
 	"supercluster/proxy/internal/http1"
 	"supercluster/proxy/internal/http2"
@@ -38,6 +41,8 @@ type attempt struct {
 	// complete is set once the whole response has been read, and broken if that has failed.
 	complete, broken bool
 	bodyError        error
+	// failedCall is set if a gRPC status, in the headers or the trailers, is an error of the server.
+	failedCall bool
 	// received counts the bytes of its body, of which the backend has announced length.
 	received, length int64
 	// accepts is set if the response lets the upload continue after its end.
@@ -90,6 +95,7 @@ func (a *attempt) send() {
 	case a.err == nil:
 		a.complete = a.response.Body == nil
 		if status := outcome(&a.response); status < http.StatusInternalServerError || !overdue(c.request) {
+			a.failedCall = status >= http.StatusInternalServerError
 			a.endpoint.Responded(status, a.response.Header.Get(resources.FailureHeader) != "")
 		}
 	case errors.Is(a.err, http2.ErrReset) && overdue(c.request):
@@ -214,11 +220,18 @@ func (a *attempt) Next() ([]byte, error) {
 		a.complete, a.bodyError = errors.Is(err, io.EOF), err
 		a.broken = !a.complete && !errors.Is(err, http2.ErrNoMemory) && (!errors.Is(err, http2.ErrReset) || !overdue(a.call.request))
 	}
-	if a.complete && a.call.request.Conn.IsInbound() {
-		a.call.request.TrailerCode = trailerCode(a.Trailer())
+	if a.complete && (a.stream != nil || a.call.request.Conn.IsInbound()) {
+		a.noteTrailers()
 	}
 	a.noteAcceptance()
 	return piece, err
+}
+
+func (a *attempt) noteTrailers() {
+	r := a.call.request
+	if r.TrailerCode = trailerCode(a.Trailer()); r.TrailerCode != 0 && !overdue(r) {
+		a.failedCall = runtime.HTTPStatusFromCode(codes.Code(r.TrailerCode)) >= http.StatusInternalServerError
+	}
 }
 
 // beginResponse is called for the chosen attempt, before filters can change its response.
@@ -280,5 +293,6 @@ func (a *attempt) close() {
 		a.reportHidden()
 	}
 	a.endSpan()
-	a.endpoint.Leave(false, a.err != nil && !errors.Is(a.err, errOverdue) || a.broken || a.response.Status >= http.StatusInternalServerError)
+	failed := a.err != nil && !errors.Is(a.err, errOverdue) || a.broken || a.failedCall
+	a.endpoint.Leave(false, failed || a.response.Status >= http.StatusInternalServerError)
 }

@@ -377,3 +377,32 @@ func TestUnreadUploadsDoNotBlockOtherRequestsToTheirBackend(t *testing.T) {
 	}
 	p.expect(p.request("POST", "/", strings.NewReader("a")), 200, "a")
 }
+
+func TestLoadReportCountsTheStatusOfCalls(t *testing.T) {
+	p := start(t, h2, h2)
+	p.backend(func(w http.ResponseWriter, r *http.Request) {
+		name := "Grpc-Status"
+		if r.URL.Path == "/late" {
+			flush(w, "message")
+			name = http.TrailerPrefix + name
+		}
+		w.Header().Set(name, r.URL.RawQuery)
+	})
+	targets := []string{"/late?14", "/late?13", "/early?14", "/late?0", "/late?5"}
+	for _, target := range targets {
+		r := p.request("POST", target, nil)
+		r.Header = http.Header{"Content-Type": {"application/grpc"}, "Te": {"trailers"}}
+		_, err := p.fetch(r)
+		check(t, err)
+	}
+	var failed, succeeded uint64
+	wait.For(t, patience, "the end of all calls", func() bool {
+		for _, c := range p.clusters.Load(nil, true) {
+			for _, l := range c.GetUpstreamLocalityStats() {
+				failed, succeeded = failed+l.GetTotalErrorRequests(), succeeded+l.GetTotalSuccessfulRequests()
+			}
+		}
+		return failed+succeeded == uint64(len(targets))
+	})
+	equal(t, "failed calls", failed, 3)
+}
