@@ -63,7 +63,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		newOverrides(e),
 		task("virtual addresses", readdress.Task{Region: e.region, Views: e.live, Log: p.telemetry.Log()}.Run),
 		newSecretRotation(e, keys, replicas, checker, auditLog),
-		newAuthentication(e, peers, api),
+		newAuthentication(e, peers, api, later),
 		newDiscovery(e, keys.store, checker, auditLog),
 		dnsServer,
 		xdsServer,

@@ -80,7 +80,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 		},
 		api: func(c *server.Config) {
 			c.Federation, c.Homes, c.Sources = peers.Admin(), peers.Homes(), peers
-			c.CheckToken = peers.CheckToken
+			c.CheckToken = later.checkToken
 			c.Adopter, c.SharedNamespaces = peers.Adopter(), peers.SharedNamespaces
 		},
 	}

@@ -14,12 +14,12 @@ import (
 )
 
 // newAuthentication identifies the callers of the API, and refreshes the keys of JWT issuers.
-func newAuthentication(e env, peers *federation.Federation, api *pendingAPI) feature {
+func newAuthentication(e env, peers *federation.Federation, api *pendingAPI, later *late) feature {
 	issuers, err := sso.NewVerifier(sso.Config{Policy: e.policy, Log: e.log("sso"), Meter: e.meter("sso")})
 	return feature{
 		parts: []lifecycle.Part{{Name: "issuer keys", Run: issuers.Run}},
 		api: func(c *server.Config) {
-			c.Issuers, c.Principal, c.ForwardedRole = issuers, e.principal(issuers, peers, api), e.forwardedRole()
+			c.Issuers, c.Principal, c.ForwardedRole = issuers, e.principal(issuers, peers, api, later), e.forwardedRole()
 		},
 		err: err,
 	}
@@ -27,7 +27,7 @@ func newAuthentication(e env, peers *federation.Federation, api *pendingAPI) fea
 
 // principal returns the function that authenticates callers. A token, if there is one, decides.
 func (e env) principal(
-	issuers *sso.Verifier, peers *federation.Federation, api *pendingAPI,
+	issuers *sso.Verifier, peers *federation.Federation, api *pendingAPI, later *late,
 ) func(context.Context) (access.Principal, error) {
 	failures, err := authn.NewFailures(e.telemetry.Meter("api"))
 	if err != nil {
@@ -48,7 +48,7 @@ func (e env) principal(
 			if id := policy.RegionID(); id != "" && id != self {
 				return nil // a restore of the region leaves the tokens of the group alone
 			}
-			return peers.CheckToken(policy, t)
+			return later.checkToken(policy, t)
 		}
 		tokens.Locate = func(ctx context.Context, token string, latest bool) (*rbac.Policy, *rbac.Token, error) {
 			return api.server.LocateToken(ctx, token, latest)

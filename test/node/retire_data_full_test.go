@@ -129,3 +129,29 @@ func TestRetireData_SkipsSurvivingNamespaces(t *testing.T) {
 	dc1.shows("kv get k -n plain", "moved")
 	dc1.shows("kv get k", "surviving")
 }
+
+func TestRetireData_CopiedTokensWaitForASilentSender(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, _ := startSharingSites(t, "vault")
+	dc2.trustsFully(dc1)
+	from, to := dc1.vaultAdmin(), dc2.vaultAdmin()
+	moving, staying := useUsualMounts(t, from, "cards"), useUsualMounts(t, to, "mail")
+	copied, own := from.issued(t, "auth/approle/login", moving.login), to.issued(t, "auth/approle/login", staying.login)
+	dc1.run("kv put last 1")
+	dc1.interruptRetirement(dc2)
+	dc2.prints("kv get last", "1")
+	responds := func(token, want string) {
+		t.Helper()
+		dc2.until(want, func() string {
+			return dc2.compatible("GET", dc2.Config.Listen.Vault+"/v1/auth/token/lookup-self", token, "")
+		})
+	}
+	responds(copied.Token, "200 OK")
+	dc1.Stop()
+	responds(copied.Token, "may have revoked it")
+	responds(own.Token, "200 OK")
+	dc2.prints("region adopt dc1", "now stays")
+	if got := dc2.compatible("GET", dc2.Config.Listen.Vault+"/v1/auth/token/lookup-self", copied.Token, ""); !strings.HasPrefix(got, "200") {
+		t.Errorf("after the takeover: %s", got)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry/rbac"
 )
 
 // The receiver lists in settings what each run of a retiring region adds. If the run is abandoned, it deletes those copies, because the
@@ -229,4 +230,18 @@ func (m *merging) withdrawMounts(table *record.Record, arrived []vaultengines.Mo
 		return slices.Contains(arrived, *mount) && !needs.Mounts[mount.ID] && !serving[mount.Path]
 	})
 	m.planTable(table)
+}
+
+// ArrivedTokens returns the accessors of the tokens and secret IDs in the value of a setting under ArrivalsPrefix.
+func ArrivedTokens(list []byte) (accessors []string, _ error) {
+	var all []arrival
+	if json.Unmarshal(list, &all) != nil {
+		return nil, errDamagedList
+	}
+	for _, a := range all {
+		if accessor, ok := rbac.AccessorOf(string(a.Name)); ok && a.Kind == record.KindToken {
+			accessors = append(accessors, accessor)
+		}
+	}
+	return accessors, nil
 }

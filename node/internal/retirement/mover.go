@@ -53,6 +53,7 @@ type Mover struct {
 	// receiving is held in the new home while it answers a call, or makes copies its own.
 	receiving sync.Mutex
 	running   sync.WaitGroup
+	doubts    doubts
 	// interrupted is the last time at which a call that writes may have been left without an answer.
 	interrupted atomic.Pointer[time.Time]
 

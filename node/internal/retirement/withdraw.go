@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -288,10 +287,7 @@ func (m *Mover) keepArrivals(
 			return nil
 		})
 		for i := 0; err == nil && i < len(names); i++ {
-			var id [16]byte
-			text, rest, _ := strings.Cut(names[i][len(transfer.ArrivalsPrefix):], "/")
-			decoded, _ := hex.DecodeString(text) // no peer has a damaged ID
-			copy(id[:], decoded)
+			id, rest := senderOf(names[i])
 			var selected bool
 			if selected, err = selects(rows, id, rest); selected {
 				lists = append(lists, record.TxnOp{Type: record.TxnDelete, Key: settingKey(names[i])})
