@@ -53,6 +53,48 @@ func (f *Federation) HasWrites(v *registry.View, in registry.NamespaceKey, by ti
 	}), err
 }
 
+// HasPolicies reports whether the configuration of the homes of a namespace has arrived once, however old it is now. f can be nil.
+func (f *Federation) HasPolicies(v *registry.View, in registry.NamespaceKey) (has bool, _ error) {
+	tenant, namespace, ok := v.NamespaceIDs(in.Tenant, in.Namespace)
+	if f == nil || !ok || !f.peers.Federated(tenant, namespace) {
+		return true, nil
+	}
+	homes, err := f.adopter.RemoteHomes(adoption.Space{Tenant: tenant, Namespace: namespace})
+	for i := 0; err == nil && i < len(homes); i++ {
+		if has, err = f.hasConfigOf(homes[i]); !has {
+			return false, err
+		}
+	}
+	return err == nil, err
+}
+
+// hasConfigOf falls back on the stored channels, because the age of a region is unknown after a start until it responds.
+func (f *Federation) hasConfigOf(home [16]byte) (bool, error) {
+	if _, confirmed := f.Age(home); confirmed {
+		return true, nil
+	}
+	var channels, config, empty int
+	err := f.here.Read(func(r state.Reader) error {
+		alias, _, _, err := state.FindRegion(r, home)
+		if err != nil {
+			return err
+		}
+		return state.EachFeedState(r, alias, func(_ uint32, s *record.FeedState) error {
+			doc, err := record.DecodeChannelDocument(s.Document)
+			channels++
+			if err == nil && doc.Channel.Class == record.ClassConfig && doc.Channel.MayHave(f.here.Identity.RegionID) {
+				config++
+				if len(s.Head) == 0 {
+					empty++
+				}
+			}
+			return nil
+		})
+	})
+	_, linked := f.Silence(home) // a channel may be about to arrive; otherwise the home has none for this region
+	return err == nil && empty == 0 && (config > 0 || channels > 0 && !linked), err
+}
+
 // Missed returns for how long a peer may have worked without reaching this region. known is false if nothing has
 // arrived from it since the start. f can be nil.
 func (f *Federation) Missed(peer [16]byte) (d time.Duration, known bool) {

@@ -68,6 +68,11 @@ func (l *late) HasWrites(v *registry.View, in registry.NamespaceKey, by time.Tim
 	return l.federation.HasWrites(v, in, by)
 }
 
+// HasPolicies implements guests.Copies.
+func (l *late) HasPolicies(v *registry.View, in registry.NamespaceKey) (bool, error) {
+	return l.federation.HasPolicies(v, in)
+}
+
 // Missed implements guests.Copies.
 func (l *late) Missed(peer [16]byte) (time.Duration, bool) { return l.federation.Missed(peer) }
 

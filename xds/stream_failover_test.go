@@ -513,3 +513,16 @@ func TestFailover_GuestKeepsLimitsAndTransformsThatNeverLeftItsRegion(t *testing
 	f.takenOver.Store(true)
 	f.receives(stream, lds)
 }
+
+func TestSidecar_WaitsForTheFirstCopyOfItsIntentions(t *testing.T) {
+	f := newFailoverRig(t)
+	f.unfilled.Store(true)
+	hello := func(metadata ...string) testxds.DeltaStream { return f.open(failoverHello("dc1", metadata...)) }
+	f.ended(hello(resources.MetadataRole, "sidecar", resources.MetadataService, "web"), "has not received the intentions")
+	f.served(hello())
+	f.unfilled.Store(false)
+	_, err := hello(resources.MetadataRole, "sidecar", resources.MetadataService, "web").Recv()
+	if status.Code(err) == codes.Unavailable {
+		t.Errorf("with the intentions: %v", err)
+	}
+}

@@ -1,13 +1,16 @@
 package xds
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
+	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
 )
@@ -35,7 +38,7 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	}
 	c.returning, c.dialect.Origin = returning, originOf(srv.cfg.Views.View(), n)
 	st.readRelay(n, c)
-	if err := st.admitFailover(n, c); err != nil {
+	if err := cmp.Or(st.admitFailover(n, c), srv.awaitsIntentions(c)); err != nil {
 		srv.stats.refused.Add(1)
 		return nil, err
 	}
@@ -89,6 +92,22 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	st.session.Store(s)
 	close(st.opened)
 	return s, nil
+}
+
+// awaitsIntentions rejects a new member of the mesh while the region has never received its policies, because it would admit all callers.
+func (s *Server) awaitsIntentions(c *client) error {
+	if c.claim.service == "" || c.returning || s.cfg.Copies == nil {
+		return nil
+	}
+	for _, in := range []registry.NamespaceKey{c.namespace, registry.NamespaceOf(c.namespace.Tenant, registry.DefaultNamespace)} {
+		if has, err := s.cfg.Copies.HasPolicies(s.cfg.Views.View(), in); err != nil {
+			return err
+		} else if !has {
+			return fault.New(fault.Unavailable, "this region has not received the intentions of namespace %q from their home yet", in.Namespace).
+				WithHint("see `supercluster federation lag`")
+		}
+	}
+	return nil
 }
 
 // controlField returns the encoded field control_plane in the protocol of the stream.
