@@ -12,6 +12,7 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/discovery"
+	"supercluster/registry/discovery/internal/budget"
 )
 
 const (
@@ -50,6 +51,8 @@ type follower struct {
 	services map[string]*service
 	// endpoints counts the endpoints of services.
 	endpoints int
+	// memory has the size of each service.
+	memory *budget.Account
 	// unchecked has the services whose indexes are to be compared, and sweep fires when the next ones are due.
 	unchecked  []string
 	sweep      <-chan time.Time
@@ -151,7 +154,8 @@ func (f *follower) reload(ctx context.Context) error {
 		return err
 	}
 	f.listed, f.nodes, f.nextReload = listed, nodes, time.Now().Add(reloadEvery)
-	f.services, f.endpoints = map[string]*service{}, 0
+	f.memory.Close()
+	f.services, f.endpoints, f.memory = map[string]*service{}, 0, f.client.lists.Child()
 	groups := map[string][]discovery.Endpoint{}
 	err = f.refresh(ctx, names, false, func(name string, endpoints []discovery.Endpoint) {
 		if len(endpoints) > 0 {
@@ -206,6 +210,7 @@ func (f *follower) onServices(ctx context.Context, listed serviceList) error {
 	for name, s := range gone {
 		f.endpoints -= s.endpoints
 		delete(f.services, name)
+		f.memory.Release(name)
 		f.update(name, nil)
 	}
 	return f.refresh(ctx, added, false, f.update)

@@ -16,6 +16,7 @@ import (
 	"supercluster/internal/base/retry"
 	"supercluster/registry/discovery"
 	"supercluster/registry/discovery/httpsource"
+	"supercluster/registry/discovery/internal/budget"
 	"supercluster/registry/valid"
 )
 
@@ -37,6 +38,8 @@ type provider struct {
 	current int
 	// keys has the selected keys, and for each whether it has a problem.
 	keys map[string]bool
+	// memory has the size of each of them.
+	memory *budget.Account
 }
 
 // New is the discovery.Factory for etcd.
@@ -76,6 +79,10 @@ func (p *provider) Follow(ctx context.Context, sink discovery.Sink) error {
 }
 
 func (p *provider) followMember(ctx context.Context, sink discovery.Sink) error {
+	if err := p.env.Memory.Reserve("responses", 2*p.maxResponse()); err != nil { // for a read and the watch
+		return err
+	}
+	defer p.env.Memory.Release("responses")
 	m, err := p.connect(ctx, p.endpoints[p.current])
 	if err != nil {
 		return err

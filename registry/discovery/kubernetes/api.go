@@ -108,7 +108,9 @@ func (w *watch) receive(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = res.Body.Close() }()
-	for events := httpsource.NewStream(res.Body, maxEvent); ; {
+	events, release := client.Stream(res.Body, maxEvent)
+	defer release()
+	for {
 		w.sink.Contact()
 		var e event
 		if err := events.Next(&e); errors.Is(err, io.EOF) {
