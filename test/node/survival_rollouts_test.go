@@ -96,7 +96,8 @@ func TestSurvival_RolloutCommandsAndTheSetting(t *testing.T) {
 	dc2.succeeds(enableSurvival)
 
 	dc2.checkInput("{kind: route, name: new, hosts: [new.example], answer: {status: 200}}\n---\n"+
-		"{kind: limit, name: new, target: {kind: route, name: new}, rates: [{requests: 1}], rollout: {}}", "apply -f -", true, "limit new written")
+		"{kind: limit, name: new, target: {kind: route, name: new}, rates: [{requests: 1}], rollout: {}}",
+		"apply -f -", true, "limit new written")
 	dc3.checkInput("", "rollout status limit new --wait 1m", true, "promoted at once")
 	dc2.do("delete limit new")
 
