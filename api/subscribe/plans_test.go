@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -140,5 +141,18 @@ func TestPlans_PlanningDoesNotBlockOthers(t *testing.T) {
 	case <-done:
 	case <-time.After(time.Minute):
 		t.Error("joining and leaving wait for the plan of a service")
+	}
+}
+
+func TestPlans_FollowTheObservedHealth(t *testing.T) {
+	stored, _ := newTestPlans(t, "dead", "live")
+	observed, cfg := &settableViews{}, stored.cfg
+	observed.setZones(t, "live")
+	cfg.Observed = observed
+	p := newPlans(cfg)
+	s, r := joinService(t.Context(), p, "web", variant{})
+	defer p.leave(s)
+	if value := r.entry.GetValue(); strings.Contains(value, "dead") || !strings.Contains(value, "live") {
+		t.Errorf("got %s", value)
 	}
 }
