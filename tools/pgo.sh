@@ -13,11 +13,13 @@ profile() {
 
 # A load has the weight of its CPU time, so writes run at every size and the fleet is small.
 profile write -against etcd -rounds 1 -round 200ms "$@"
+profile batch -rounds 1 -round 1s "$@"
 profile read -against etcd -quick -servers 1 "$@"
 profile registry -quick "$@"
 profile fleet -quick -services 300 "$@"
 profile federation -quick -servers 1 -rate 1000 "$@"
 profile builtin -rows http,tls,http2,grpc -proxies none -rounds 1 -round 2s "$@"
+profile sidecars -quick "$@"
 
 mapfile -d '' profiles < <(find "$work" -name '*.pprof' ! -name 'heap-*' -print0)
 # The name of the binary replaces its absolute path in the result.

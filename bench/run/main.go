@@ -129,7 +129,7 @@ func main() {
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
 	flag.BoolVar(&opt.moves, "moves", false, "federation: measure only the pause of a move")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
-	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet, federation and start: "+
+	flag.StringVar(&opt.profile, "profile", "", "write, batch, read, secrets, registry, xds, fleet, federation and start: "+
 		"write profiles of our server to this folder; builtin and sidecars: of the proxy")
 	flag.StringVar(&opt.baseline, "baseline", "", "release: the earlier build of the server; fleet: run it at the same time; "+
 		"etcd: also compare native puts with it; builtin: also compare with its proxy")
