@@ -27,7 +27,6 @@ type Inspector struct {
 	cfg       Config
 	engines   engines
 	places    *fairqueue.Places
-	clients   clientGates
 	loadError rate.Sometimes
 }
 
@@ -47,7 +46,6 @@ func NewInspector(cfg Config) *Inspector {
 	return &Inspector{
 		cfg: cfg, engines: engines{files: cfg.Files, all: map[string]*made{}, held: map[string]map[string]int{}},
 		places: places, loadError: rate.Sometimes{First: 10, Interval: time.Second},
-		clients: clientGates{atOnce: cfg.AtOnce, mayWait: cfg.Waiting, gates: map[clientKey]*clientGate{}},
 	}
 }
 

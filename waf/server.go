@@ -7,7 +7,6 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"net/http"
 	"strings"
 	"time"
 
@@ -100,20 +99,8 @@ func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Ch
 	tenant, rest, _ := strings.Cut(name[0], "/")
 	p, began := Policy{Tenant: tenant, encoded: policy}, time.Now()
 	p.Namespace, p.Name, _ = strings.Cut(rest, "/")
-	record := func(result Result) {
-		labels := metric.WithAttributes(attribute.String("tenant", cut(tenant, 63)), attribute.String("result", string(result)))
-		s.judged.Record(ctx, time.Since(began).Seconds(), labels)
-	}
-	if len(about.Get(rules.FailsOpenMetadata)) > 0 {
-		leave, crowded := s.inspector.Admit(ctx, p, r)
-		if crowded != nil {
-			record(Busy)
-			return denial(http.StatusServiceUnavailable, crowded.Error()+"\n"), nil
-		}
-		defer leave()
-	}
 	result, code, err := s.inspector.Inspect(ctx, p, r)
-	record(result)
+	s.judged.Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(attribute.String("tenant", cut(tenant, 63)), attribute.String("result", string(result))))
 	switch {
 	case err != nil:
 		return nil, err

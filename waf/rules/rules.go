@@ -36,8 +36,6 @@ const (
 	CallMetadata = "supercluster-waf-grpc"
 	// ClientMetadata has the client's address as the proxy determined it from its trusted hops.
 	ClientMetadata = "supercluster-waf-client"
-	// FailsOpenMetadata is present if the policy blocks attacks, but allows a request that cannot be inspected.
-	FailsOpenMetadata = "supercluster-waf-fails-open"
 )
 
 // PartMetadata names part n, from 0, of a policy that is too large for one value of Metadata.

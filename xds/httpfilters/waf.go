@@ -71,10 +71,6 @@ func asking(of ir.Policies, body bool) (*xdsmatcherv3.Matcher_OnMatch, error) {
 	service.GrpcService.InitialMetadata = append(policyMetadata(base64.RawURLEncoding.EncodeToString(encoded)),
 		&corev3.HeaderValue{Key: rules.NameMetadata, Value: p.GetTenant() + "/" + p.GetNamespace() + "/" + p.GetName()},
 		&corev3.HeaderValue{Key: rules.ClientMetadata, Value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"})
-	if merging.Blocks(p) && wafAllowsOnError(p) {
-		failsOpen := &corev3.HeaderValue{Key: rules.FailsOpenMetadata, Value: "1"}
-		service.GrpcService.InitialMetadata = append(service.GrpcService.InitialMetadata, failsOpen)
-	}
 	config := &extauthzv3.ExtAuthz{
 		TransportApiVersion: corev3.ApiVersion_V3, Services: service,
 		FailureModeAllow: wafAllowsOnError(p),

@@ -109,8 +109,6 @@ type outcome struct {
 	result waf.Result
 	status int
 	err    error
-	// crowded is set if the request has waited in vain behind others of its client.
-	crowded bool
 }
 
 func (f *route) serve(r *message.Request, next filter.Next) *message.Response {
@@ -141,7 +139,6 @@ func (f *route) serve(r *message.Request, next filter.Next) *message.Response {
 		}
 		return r.FailBecause(errRefused, responseFlag, out.status, in.BlockedText())
 	case body.exhausted && !f.detects: // whatever on_error says: idle uploads must not turn the firewall off
-	case out.crowded: // nor must a flood of requests
 	case out.result == waf.Passed || f.allowOnError:
 		return next(r)
 	}
@@ -154,13 +151,6 @@ func (f *route) serve(r *message.Request, next filter.Next) *message.Response {
 func (f *route) inspect(ctx context.Context, in *waf.Request) outcome {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	leave := func() {}
-	if f.allowOnError && !f.detects {
-		var err error
-		if leave, err = f.set.inspector.Admit(ctx, f.policy, in); err != nil {
-			return outcome{result: waf.Busy, err: err, crowded: true}
-		}
-	}
 	done := make(chan outcome, 1)
 	go func() {
 		out := outcome{result: waf.Failed, err: errPanic}
@@ -168,7 +158,6 @@ func (f *route) inspect(ctx context.Context, in *waf.Request) outcome {
 			if recover() != nil { // the value could contain parts of the request
 				f.set.env.Log.Error("waf: a rule panicked", "policy", f.policy.String(), "stack", string(debug.Stack()))
 			}
-			leave()
 			done <- out
 		}()
 		out.result, out.status, out.err = f.set.inspector.Inspect(ctx, f.policy, in)

@@ -79,13 +79,9 @@ func build(t *testing.T, s *Set, p *pb.BuiltinWaf) filter.Filter {
 
 // send returns the status, and how many bytes the backend has received. The client has an IPv6 address without a port.
 func send(f filter.Filter, line string, body message.Body, headers ...string) string {
-	return sendFrom("[2001:db8::1]:0", f, line, body, headers...)
-}
-
-func sendFrom(client string, f filter.Filter, line string, body message.Body, headers ...string) string {
 	parts, received := strings.Fields(line), 0
 	r := &message.Request{Method: parts[0], Target: parts[1], Protocol: parts[2], Authority: "shop.example", Body: body, Length: message.UnknownLength}
-	r.Client = netip.MustParseAddrPort(client)
+	r.Client = netip.MustParseAddrPort("[2001:db8::1]:0")
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Add(name, value)
@@ -165,29 +161,11 @@ func TestInspect_TimesOutWhileAllPlacesAreTaken(t *testing.T) {
 	<-taken
 	for allow, want := range map[bool]string{false: "503 0", true: "200 0"} {
 		f := build(t, s, &pb.BuiltinWaf{Timeout: durationpb.New(20 * time.Millisecond), AllowOnError: allow})
-		equal(t, "the next", sendFrom("192.0.2.1:0", f, "GET / HTTP/2", nil), want)
+		equal(t, "the next", send(f, "GET / HTTP/2", nil), want)
 	}
 	equal(t, "another tenant", send(build(t, s, &pb.BuiltinWaf{Tenant: "other"}), "GET / HTTP/2", nil), "200 0")
 	close(free)
 	first.Wait()
-}
-
-func TestInspect_AClientCannotCrowdOutItsOwnInspection(t *testing.T) {
-	taken, free := make(chan struct{}), make(chan struct{})
-	s := New(quiet, Config{AtOnce: 1, Event: func(waf.Event) { close(taken); <-free }})
-	patient := build(t, s, &pb.BuiltinWaf{AllowOnError: true})
-	var running sync.WaitGroup
-	running.Go(func() { equal(t, "the first", send(patient, "GET /?"+injection+" HTTP/2", nil), "403 0") })
-	<-taken
-	hasty := func(mode pb.WafMode) filter.Filter {
-		return build(t, s, &pb.BuiltinWaf{Rules: &pb.Waf{Mode: mode}, Timeout: durationpb.New(20 * time.Millisecond), AllowOnError: true})
-	}
-	equal(t, "the same client", send(hasty(0), "GET / HTTP/2", nil), "503 0")
-	equal(t, "in detect mode", send(hasty(pb.WafMode_WAF_MODE_DETECT), "GET / HTTP/2", nil), "200 0")
-	equal(t, "another client", sendFrom("192.0.2.1:0", hasty(0), "GET / HTTP/2", nil), "200 0")
-	running.Go(func() { equal(t, "one that waits", send(patient, "GET / HTTP/2", nil), "200 0") })
-	close(free)
-	running.Wait()
 }
 
 type servers struct {
