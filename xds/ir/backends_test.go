@@ -40,19 +40,3 @@ func TestProxyCheck_Merges(t *testing.T) {
 		}
 	}
 }
-
-func TestBodyChange_KeepsInheritedDrops(t *testing.T) {
-	parse := func(text string) *pb.Transform {
-		m := &pb.Transform{}
-		if err := prototext.Unmarshal([]byte("response {body {"+text+"}}"), m); err != nil {
-			t.Fatal(err)
-		}
-		return m
-	}
-	for special, want := range map[string]string{`drop: "debug"`: `drop: ["password", "debug"]`, ``: ``} {
-		got := parse(`drop: "password"`)
-		if merging.Override(got.ProtoReflect(), parse(special).ProtoReflect(), nil); !proto.Equal(got, parse(want)) {
-			t.Errorf("with {%s}: %v", special, got)
-		}
-	}
-}

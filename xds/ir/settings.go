@@ -119,7 +119,7 @@ func (m *Mesh) settings(v *registry.View, kind record.Kind, targets []registry.T
 			had := slices.IndexFunc(all, func(s Setting) bool { return s.Field == field })
 			switch s := (Setting{field, value, p}); {
 			case slices.Contains(held, top):
-			case had >= 0 && !mergesByName(s):
+			case had >= 0 && !mergesByName(s) && !merging.AddsUp[policy.ProtoReflect().Descriptor().FullName().Append(protoreflect.Name(field))]:
 				all[had] = s
 			default:
 				all = append(all, s)
@@ -269,7 +269,7 @@ func mergesInPart(part protoreflect.Message, field protoreflect.FieldDescriptor)
 func mergesByName(s Setting) bool {
 	part, field := partOf(s)
 	_, headers := part.Interface().(*pb.HeaderChange)
-	return headers || merging.MergesByKey(field) || merging.AddsUp[field.FullName()]
+	return headers || merging.MergesByKey(field)
 }
 
 // partOf returns the field of a setting and the message that has it.

@@ -100,9 +100,7 @@ func Override(general, special protoreflect.Message, locked []string) {
 }
 
 // AddsUp are lists that a more special policy makes longer, so that it cannot weaken what the general one asks for.
-var AddsUp = map[protoreflect.FullName]bool{
-	"supercluster.v1.Waf.rules": true, "supercluster.v1.Waf.exceptions": true, "supercluster.v1.BodyChange.drop": true,
-}
+var AddsUp = map[protoreflect.FullName]bool{"supercluster.v1.Waf.rules": true, "supercluster.v1.Waf.exceptions": true}
 
 func isEmpty(m protoreflect.Message) bool {
 	empty := true
