@@ -44,8 +44,8 @@ func checkCopiedGuards(all, kept []applied) error {
 	return nil
 }
 
-// checkRenamed rejects a new route that is a protected one under another name, and has no such policy. A route that gets no requests
-// yet passes unless the files have the policy, so that a script can write its own policy next. It skips what it cannot read.
+// checkRenamed rejects a new route that is a protected one under another name, if the files still have the policy for the old name
+// and none for the new one. Otherwise its policy may follow, or it may be public on purpose. It skips what it cannot read.
 func (p *pruner) checkRenamed(ctx context.Context, x *applied, leaving map[registry.Ref]bool) error {
 	route, ok := x.message.(*pb.Route)
 	if !ok {
@@ -63,7 +63,7 @@ func (p *pruner) checkRenamed(ctx context.Context, x *applied, leaving map[regis
 	for _, g := range guards {
 		old := g.target()
 		replaces := func(o guard) bool { return o.Kind == g.Kind && e.has(o) }
-		if old.Kind != record.KindRoute || p.documents[old] || leaving[old] || !takesOver && g.document == nil ||
+		if old.Kind != record.KindRoute || p.documents[old] || leaving[old] || g.document == nil ||
 			!strings.Contains(warnings, fmt.Sprintf("route %q", old.Name)) || slices.ContainsFunc(guards, replaces) {
 			continue
 		}
