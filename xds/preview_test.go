@@ -120,3 +120,16 @@ func TestPreview_ClientsWithAnIdentity(t *testing.T) {
 		t.Errorf("got %v, %v; want the routes of both clients", changes, err)
 	}
 }
+
+func TestPreview_ACertificateThatAGatewayLacks(t *testing.T) {
+	r := newRegistry(t)
+	r.Gateway(t, testxds.HTTPSListener("web", 443, &pb.ServedCertificate{Certificate: "shop"}))
+	b := newBench(t, r)
+	clients := []*driver{b.connectGateway("edge")}
+	for name, want := range map[string]string{"shop": "1 edge of edge: certificate shop", "other": ""} {
+		created := &pb.Resource{Value: &pb.Resource_Certificate{Certificate: &pb.TLSCertificate{Name: name}}}
+		if got := b.previewed(clients, created); got != want {
+			t.Errorf("certificate %s: got %q, want %q", name, got, want)
+		}
+	}
+}

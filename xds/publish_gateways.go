@@ -131,6 +131,9 @@ func (p *publisher) leaveGateway(ks *kindState, g *gateway, c *client) {
 	}
 }
 
+// notUsable ends the name of the secret of a certificate that is missing, or that a gateway must not use.
+const notUsable = " (not usable)"
+
 // certificateSecret returns the empty secret for a certificate of a gateway, and the reason if the gateway must not
 // use it. Such a secret, and that of a deleted certificate, has another name, because proxies keep the last content of one that
 // is only missing.
@@ -138,7 +141,7 @@ func certificateSecret(v *registry.View, g registry.GatewayKey, name string) (_ 
 	ref := registry.CertificateRef(g.NamespaceKey, name)
 	_, exists := v.Certificate(ref.NamespaceKey, ref.Name)
 	if unused = registry.WhyUnused(v, g, name); unused != "" || !exists {
-		name += " (not usable)"
+		name += notUsable
 	}
 	return &resources.Resource{Name: resources.CertificateName(g.Namespace, name)}, unused
 }

@@ -28,7 +28,8 @@ func (q *preview) visitCertificates(s *session, visit func(kind, name string)) {
 	own := s.client.namespace
 	for _, c := range q.certificates {
 		for _, name := range []string{c.Name, c.Namespace + "/" + c.Name, c.Tenant + "/" + c.Namespace + "/" + c.Name} {
-			if registry.CertificateRef(own, name) == c && s.serves(resources.CertificateName(own.Namespace, name)) {
+			secret, missing := resources.CertificateName(own.Namespace, name), resources.CertificateName(own.Namespace, name+notUsable)
+			if registry.CertificateRef(own, name) == c && (s.serves(secret) || s.serves(missing)) {
 				visit("certificate", c.Name)
 			}
 		}
