@@ -48,7 +48,8 @@ func TestController(t *testing.T) {
 		"incomplete": testIncompleteList, "unreachable": testUnreachable, "gateways": testGateways, "services": testServices, "secrets": testSecrets,
 		"waiting": testWaitingPolicies, "source": testGatewaySource, "bindings": testBindings, "consumers": testConsumers,
 		"enforced": testEnforced, "renamed": testRenamed, "read-only": testReadOnly,
-		"invalid-deny": testInvalidDeny, "invalid-mesh": testInvalidMeshPolicy,
+		"invalid-deny": testInvalidDeny, "invalid-mesh": testInvalidMeshPolicy, "invalid-before": testInvalidBeforeUpgrade,
+		"invalid-outage": testInvalidDuringOutage,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -3,6 +3,9 @@ package custom
 import (
 	"context"
 	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/kubernetes/internal/owned"
@@ -11,6 +14,26 @@ import (
 
 // An invalid intention or mesh policy closes no route, and a new one has no previous version. So that it still fails
 // closed, its record is a fallback: the restrictions of the resource, without the fields that can make it invalid.
+
+// The status of an object that has a fallback, or waits for one, contains one of these.
+const (
+	denyInEffect    = "the intention denies all calls from its source"
+	meshInEffect    = "the policy's strict and deny settings are in effect"
+	fallbackPending = "its restrictions are not in effect yet"
+)
+
+// reportedWithoutFallback reports whether the status calls the current spec invalid and mentions no fallback, as that of
+// release 0.4.0 does. Such an object has had no effect, and an upgrade must not give it one.
+func (c *Controller) reportedWithoutFallback(o *object) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	old := meta.FindStatusCondition(o.status.Conditions, accepted)
+	if old == nil || o.status.ObservedGeneration != o.generation || old.Reason != reasons[owned.Rejected] {
+		return false
+	}
+	mentions := func(text string) bool { return strings.Contains(old.Message, text) }
+	return !slices.ContainsFunc([]string{denyInEffect, meshInEffect, fallbackPending}, mentions)
+}
 
 // fallback returns the fallback of an object, or nil if it restricts nothing or its subject is invalid.
 func (c *Controller) fallback(o *object) *pb.Resource {
@@ -66,13 +89,13 @@ func (c *Controller) meshFallback(o *object, spec map[string]any) *pb.Resource {
 func (c *Controller) failClosed(ctx context.Context, g *group, documents []owned.Document, written []*outcome) error {
 	fallbacks, missing := map[*outcome]*pb.Resource{}, false
 	for i, out := range written {
-		if out.invalid == "" && out.State != owned.Rejected {
+		if out.invalid == "" && out.State != owned.Rejected || out.Revision == 0 && c.reportedWithoutFallback(out.object) {
 			continue
 		}
 		if r := c.fallback(out.object); r != nil {
 			fallbacks[out] = r
 			if out.Revision == 0 {
-				documents[i], missing = owned.Document{Resource: r}, true
+				documents[i], missing, out.needsFallback = owned.Document{Resource: r}, true, true
 			}
 		}
 	}

@@ -2,6 +2,8 @@ package custom
 
 import (
 	"fmt"
+	"strings"
+	"sync/atomic"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -41,6 +43,34 @@ func testInvalidDeny(f *fixture) {
 	f.expect("Intention", "allow", "False Invalid")
 	if f.stored("intention", "allow") != nil {
 		f.t.Error("an invalid allow has a record")
+	}
+}
+
+const invalidDeny = "{source: web, destination: orders, action: deny, http: [{regex: '(?!a)'}]}"
+
+func testInvalidBeforeUpgrade(f *fixture) {
+	f.stop()
+	f.put(f.in("Intention"), "{apiVersion: supercluster.io/v1alpha1, kind: Intention, metadata: {namespace: shop, name: old}, spec: "+
+		invalidDeny+", status: {observedGeneration: 1, conditions: [{type: Accepted, status: 'False', reason: Invalid, message: bad}]}}")
+	f.start(0)
+	f.expect("Intention", "old", "False Invalid: http[0].regex")
+	f.restartQuietly("Intention")
+	if got := f.stored("intention", "old"); got != nil {
+		f.t.Fatalf("an intention that had no effect has the record %v", got)
+	}
+	f.apply("Intention", "old", "{source: web, destination: orders, action: deny, http: [{regex: '(?!b)'}]}")
+	f.expect("Intention", "old", denyInEffect)
+}
+
+func testInvalidDuringOutage(f *fixture) {
+	for source, down := range map[string]*atomic.Bool{"web": &f.regionDown, "cart": &f.homeDown} {
+		down.Store(true)
+		f.apply("Intention", source, strings.Replace(invalidDeny, "web", source, 1))
+		f.expect("Intention", source, fallbackPending)
+		f.stop()
+		down.Store(false)
+		f.start(0)
+		f.expect("Intention", source, denyInEffect)
 	}
 }
 

@@ -32,6 +32,8 @@ type outcome struct {
 	displacedBy string
 	// fallsBack is set if the record is the fallback of the object.
 	fallsBack bool
+	// needsFallback is set if the object has a fallback, and is not known to have had a record.
+	needsFallback bool
 	// atDestination is set if the document has that field.
 	atDestination bool
 	// enforcement is the condition Enforced of a record, or nil. mayChange is set if new pods or servers can make it true.
@@ -131,6 +133,7 @@ func (c *Controller) apply(ctx context.Context, u unit, g *group, objects []*obj
 		} else {
 			out.unread, out.undecided = true, out.undecided || c.describesGeneration(out.object)
 			out.State, out.Message = owned.Unreachable, owned.Text(syncErr)
+			out.needsFallback = out.invalid != "" && c.fallback(out.object) != nil
 		}
 	}
 	if syncErr == nil {

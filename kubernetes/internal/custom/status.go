@@ -60,17 +60,20 @@ func (c *Controller) conditions(out *outcome) []gatewayapi.Condition {
 	switch closes := c.wake != nil && out.unapplied != ""; {
 	case condition.True, out.State == owned.RollingOut:
 	case out.fallsBack && out.Record == record.KindIntention:
-		condition.Message += "; the intention denies all calls from its source"
+		condition.Message += "; " + denyInEffect
 	case out.fallsBack && closes:
-		condition.Message += "; " + closedRoutes + ", and for other callers the policy's strict and deny settings are in effect"
+		condition.Message += "; " + closedRoutes + ", and for other callers " + meshInEffect
 	case out.fallsBack:
-		condition.Message += "; the policy's strict and deny settings are in effect"
+		condition.Message += "; " + meshInEffect
 	case closes && out.Revision != 0:
 		condition.Message += "; " + closedRoutes + ", and for other callers the previous version stays in effect"
 	case closes:
 		condition.Message += "; " + closedRoutes
 	case out.Revision != 0:
 		condition.Message += "; the previous version stays in effect"
+	}
+	if out.needsFallback && !out.fallsBack {
+		condition.Message += "; " + fallbackPending
 	}
 	return []gatewayapi.Condition{condition}
 }
