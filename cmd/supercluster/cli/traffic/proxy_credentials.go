@@ -7,13 +7,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"os"
 	"sync"
 	"time"
 
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/xds/resources"
 )
@@ -91,7 +91,7 @@ func (r *proxyRun) secretsOfEnvoy(token client.TokenSource) (all []*followedSecr
 }
 
 func readCASecret(path string) ([]byte, error) {
-	ca, err := os.ReadFile(path)
+	ca, err := inputfile.Read(path)
 	if err == nil && !x509.NewCertPool().AppendCertsFromPEM(ca) {
 		err = errors.New("it has no certificate")
 	}
@@ -103,8 +103,8 @@ func readCASecret(path string) ([]byte, error) {
 
 // readCertificateSecret fails during a renewal that has replaced only one of the files.
 func readCertificateSecret(certPath, keyPath string) ([]byte, error) {
-	chain, chainErr := os.ReadFile(certPath)
-	key, keyErr := os.ReadFile(keyPath)
+	chain, chainErr := inputfile.Read(certPath)
+	key, keyErr := inputfile.Read(keyPath)
 	err := cmp.Or(chainErr, keyErr)
 	if err == nil {
 		_, err = tls.X509KeyPair(chain, key)
