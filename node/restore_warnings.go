@@ -103,7 +103,7 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 	all = append(all, peers...)
 	if grantsAccess && len(peers) > 0 {
 		all = append(all, "peers return the revocations of tokens that had reached them; until all respond or you run "+
-			"`supercluster region unfence`, restored tokens can only show the status; use a client certificate or `supercluster rbac reset`")
+			"`supercluster region unfence`, restored tokens work only for administrators, and only to recover the region")
 	}
 	if r.hasKeys {
 		all = append(all, "the backup has keys or leases, so locks return to their holders of that time; before clients can reach the region, "+

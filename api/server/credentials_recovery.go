@@ -42,11 +42,14 @@ func (s *Server) afterGroup(ctx context.Context) (access.Principal, error) {
 	return p, nil
 }
 
-// recoveryMethods show why a restored region is fenced. None makes a change, because the token may have been revoked, and
-// could then keep its access by ending the wait for the peers.
+// recoveryMethods are those with which an administrator inspects a restored region, reconnects it, reviews its
+// tokens and lifts its fence.
 var recoveryMethods = map[string]bool{
-	"WhoAmI": true, "GetStatus": true, "ListServers": true, "ListMembers": true, "Diagnose": true,
-	"GetFederation": true, "ListPeers": true, "ListLinks": true,
+	"WhoAmI": true, "GetStatus": true, "ListServers": true, "ListMembers": true, "Diagnose": true, "GetFederation": true, "ListPeers": true,
+	"AddMember": true, "PromoteMember": true, "RemoveMember": true, "AdvanceRevision": true,
+	"CreateInvitation": true, "AcceptInvitation": true, "RemovePeer": true, "PreviewChange": true,
+	"InviteMember": true, "JoinFederation": true, "ListLinks": true,
+	"ListTokens": true, "RevokeToken": true, "ListAuditEntries": true, "Unfence": true,
 }
 
 // principalFor is principal, but accepts a suspended token for recoveryMethods if it may lift the fence.

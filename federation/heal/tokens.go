@@ -23,8 +23,6 @@ const (
 	confirmedSetting = rbac.SettingPrefix + "confirmed"
 	// recoveredSetting has a recoveredList.
 	recoveredSetting = rbac.SettingPrefix + "recovered"
-
-	withNewToken = "with a client certificate, or with the token that `supercluster rbac reset` prints on a server"
 )
 
 // recoveredList has the revocations that the last healing received. It must not be changed.
@@ -133,7 +131,7 @@ func (f *Healer) CheckToken(policy *rbac.Policy, t *rbac.Token) error {
 		}
 		if list := f.recoveredIn(policy); list != nil && list.incompleteAt == row.FencedAt && list.MayHaveForgotten(t.StoredToken) {
 			return fault.New(fault.Unavailable, "the region was restored, and its peers may have forgotten a revocation of this token").
-				WithHint("see `supercluster federation status`, and review the tokens " + withNewToken)
+				WithHint("an administrator must review the tokens; see `supercluster federation status`")
 		}
 		if confirmed, _ := policy.Setting(confirmedSetting); string(confirmed.Value) == fmt.Sprint(row.FencedAt) {
 			return nil
@@ -144,6 +142,6 @@ func (f *Healer) CheckToken(policy *rbac.Policy, t *rbac.Token) error {
 			return err
 		}
 		return fault.New(fault.Unavailable, "the region was restored, and its peers have yet to confirm that this token was not revoked since").
-			WithHint("wait for all peers; if one is lost, review the tokens and run `supercluster region unfence` " + withNewToken)
+			WithHint("wait for all peers; if one is lost, an administrator can review the tokens and run `supercluster region unfence`")
 	})
 }

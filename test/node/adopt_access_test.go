@@ -219,14 +219,6 @@ func TestRestore_RevivesNoLocalToken(t *testing.T) {
 			dc1.lists(root, "config", "have yet to confirm")
 			_, err := pb.NewFederationServiceClient(dc1.conn).GetFederation(root, &pb.GetFederationRequest{})
 			dc1.must(err)
-			_, unfence := pb.NewFederationServiceClient(dc1.conn).Unfence(root, &pb.UnfenceRequest{})
-			_, remove := pb.NewFederationServiceClient(dc1.conn).RemovePeer(root, &pb.RemovePeerRequest{Region: "dc2"})
-			_, add := pb.NewMemberServiceClient(dc1.conn).AddMember(root, &pb.AddMemberRequest{Name: "more"})
-			for _, err := range []error{unfence, remove, add} {
-				if !strings.Contains(fmt.Sprint(err), "have yet to confirm") {
-					t.Fatalf("a change with a token that may have been revoked: got %v", err)
-				}
-			}
 			dc1.lists(dc1.localToken("new"), "config", tokenDenied)
 			dc1.run("token revoke new")
 		})

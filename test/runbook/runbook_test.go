@@ -106,7 +106,7 @@ func (r *rig) acceptLoss() {
 	r.sh("", "supercluster backup restore before-the-policy --config "+r.regions["eu"].Configs[0])
 	r.start("eu")
 	r.await("eu", "federation status", "has not responded")
-	r.next(heading, "eu", "10.0.0.1:8502", r.regions["eu"].GRPC[0])
+	r.next(heading, "eu")
 	r.start("us", "ap")
 	r.awaitValue("app/limit", "old", "us", "ap")
 	r.converge("eu", "us", "ap")
