@@ -21,7 +21,6 @@ import (
 	"supercluster/internal/security/dialguard"
 	"supercluster/region/record"
 	"supercluster/registry"
-	"supercluster/registry/discovery/internal/budget"
 	"supercluster/registry/discoveryspec"
 	"supercluster/registry/secretspec"
 )
@@ -31,8 +30,6 @@ const (
 	// minRedacted is the length from which a secret is removed from errors. A shorter one would also
 	// match ordinary words.
 	minRedacted = 6
-	// tenantMemory bounds what the providers that a tenant has written hold together.
-	tenantMemory = 512 << 20
 )
 
 // access is a provider and its Environment, for one version of a resource and of its secrets.
@@ -44,7 +41,6 @@ type access struct {
 	// revisions has the revision of each secret that the resource names.
 	revisions []uint64
 	provider  Provider // nil until use has created it
-	memory    *budget.Account
 
 	mu      sync.Mutex
 	secrets map[string]*pb.SecretValue
@@ -52,20 +48,11 @@ type access struct {
 	open    set[*conn]
 }
 
-func (t *term) newAccess(v *registry.View, spec *pb.Discovery, tenantBound bool) *access {
-	a := &access{cfg: &t.cfg, spec: spec, tenantBound: tenantBound, secrets: map[string]*pb.SecretValue{}}
+func newAccess(cfg *Config, v *registry.View, spec *pb.Discovery, tenantBound bool) *access {
+	a := &access{cfg: cfg, spec: spec, tenantBound: tenantBound, secrets: map[string]*pb.SecretValue{}}
 	a.ref = registry.RefTo(record.KindDiscovery, spec.GetTenant(), spec.GetNamespace(), spec.GetName())
 	a.revisions = secretRevisions(v, a.ref.NamespaceKey, spec)
-	if tenantBound {
-		a.memory = t.memoryOf(a.ref.Tenant).Child()
-	}
 	return a
-}
-
-// memoryOf returns the account that the providers of a tenant share.
-func (t *term) memoryOf(tenant string) *budget.Account {
-	account, _ := t.memory.LoadOrStore(tenant, budget.New(tenantMemory))
-	return account.(*budget.Account)
 }
 
 func secretRevisions(v *registry.View, in registry.NamespaceKey, spec *pb.Discovery) (all []uint64) {
@@ -103,7 +90,7 @@ func (a *access) use(fn func(Provider) error) (err error) {
 			WithHint("set discovery.in-cluster on every server, and write the resource with a region-wide credential")
 	}
 	p, err := factory(proto.CloneOf(a.spec), Environment{
-		Dial: a.dial, Secret: a.secret, TLS: a.tls, Imported: a.imported, Memory: a.memory, Log: log,
+		Dial: a.dial, Secret: a.secret, TLS: a.tls, Imported: a.imported, Log: log,
 		Selects: func(service string) bool { return discoveryspec.Selects(a.spec, service) },
 		Owner:   strings.Join([]string{cmp.Or(a.cfg.OwnerName, a.cfg.Views.View().Region()), a.ref.Tenant, a.ref.Namespace, a.ref.Name}, "/"),
 	})
@@ -165,7 +152,6 @@ func (a *access) close() {
 	if a == nil {
 		return
 	}
-	a.memory.Close()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for c := range a.open.take() {

@@ -150,7 +150,7 @@ func (x *exporter) step(ctx context.Context) error {
 func (x *exporter) useSettings(v *registry.View, spec *pb.Discovery, tenantBound bool) {
 	if x.access == nil || !x.access.serves(v, spec, tenantBound) {
 		x.access.close()
-		x.access, x.sentAt = x.worker.newAccess(v, spec, tenantBound), time.Time{}
+		x.access, x.sentAt = newAccess(&x.worker.cfg, v, spec, tenantBound), time.Time{}
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"net"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry/discovery/internal/budget"
 )
 
 // Provider follows one source of instances.
@@ -94,9 +93,7 @@ type Environment struct {
 	Imported func(service string) string
 	// Owner identifies this region and this discovery resource in what a Registrar writes.
 	Owner string
-	// Memory must be charged for what a provider keeps of its source. It is nil unless a tenant has written the resource.
-	Memory *budget.Account
-	Log    *slog.Logger
+	Log   *slog.Logger
 }
 
 // Factory returns the provider of a valid discovery resource, without contacting the source.

@@ -28,7 +28,7 @@ type session struct {
 func (w *worker) startSession(ctx context.Context, v *registry.View, d *registry.DiscoveryView) *session {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	s := &session{access: w.newAccess(v, d.Message, d.TenantBound), inbox: newInbox(w.wake)}
+	s := &session{access: newAccess(&w.cfg, v, d.Message, d.TenantBound), inbox: newInbox(w.wake)}
 	s.stop = func() {
 		cancel()
 		running.Wait()

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry/discovery/internal/budget"
 	"supercluster/registry/discoveryspec"
 )
 
@@ -18,8 +17,6 @@ const maxEndpoints = 250_000
 type source struct {
 	spec     *pb.Discovery
 	problems *problems
-	// memory has the size of each group.
-	memory *budget.Account
 	// groups has the entries of each group, by their service and ID in the source.
 	groups   map[string]map[key]*entry
 	services map[string]*service
@@ -62,12 +59,6 @@ func (s *source) setGroup(group string, endpoints []Endpoint) {
 	old := s.groups[group]
 	if s.size-len(old)+len(endpoints) > maxEndpoints {
 		s.problems.set(problemKey{tooLarge, key{id: group}}, group, fmt.Sprintf("exceeds the limit of %d endpoints for one provider", maxEndpoints))
-		return
-	}
-	if len(endpoints) == 0 {
-		s.memory.Release(group)
-	} else if err := s.memory.Hold(group, endpoints); err != nil {
-		s.problems.set(problemKey{tooLarge, key{id: group}}, group, err.Error())
 		return
 	}
 	s.problems.remove(problemKey{tooLarge, key{id: group}})

@@ -21,8 +21,6 @@ type term struct {
 	*Runner
 	running sync.WaitGroup
 	scanned time.Time
-	// memory has a *budget.Account for each tenant that has written a provider.
-	memory sync.Map
 
 	mu      sync.Mutex
 	memos   map[registry.Ref]*memos // what earlier leaders stored, until a worker takes it

@@ -157,7 +157,6 @@ func (w *worker) configure(ctx context.Context, v *registry.View) {
 	w.guard.Guard, w.source.spec = discoveryspec.GuardOf(d.Message), d.Message
 	if !w.paused() {
 		w.session = w.startSession(ctx, v, d)
-		w.source.memory = w.session.access.memory.Child()
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/discovery"
-	"supercluster/registry/discovery/internal/budget"
 )
 
 const (
@@ -51,8 +50,6 @@ type follower struct {
 	services map[string]*service
 	// endpoints counts the endpoints of services.
 	endpoints int
-	// memory has the size of each service.
-	memory *budget.Account
 	// unchecked has the services whose indexes are to be compared, and sweep fires when the next ones are due.
 	unchecked  []string
 	sweep      <-chan time.Time
@@ -154,8 +151,7 @@ func (f *follower) reload(ctx context.Context) error {
 		return err
 	}
 	f.listed, f.nodes, f.nextReload = listed, nodes, time.Now().Add(reloadEvery)
-	f.memory.Close()
-	f.services, f.endpoints, f.memory = map[string]*service{}, 0, f.client.lists.Child()
+	f.services, f.endpoints = map[string]*service{}, 0
 	groups := map[string][]discovery.Endpoint{}
 	err = f.refresh(ctx, names, false, func(name string, endpoints []discovery.Endpoint) {
 		if len(endpoints) > 0 {
@@ -210,7 +206,6 @@ func (f *follower) onServices(ctx context.Context, listed serviceList) error {
 	for name, s := range gone {
 		f.endpoints -= s.endpoints
 		delete(f.services, name)
-		f.memory.Release(name)
 		f.update(name, nil)
 	}
 	return f.refresh(ctx, added, false, f.update)

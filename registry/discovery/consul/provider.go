@@ -14,14 +14,12 @@ import (
 	"maps"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/retry"
 	"supercluster/registry/discovery"
 	"supercluster/registry/discovery/httpsource"
-	"supercluster/registry/discovery/internal/budget"
 )
 
 const (
@@ -60,8 +58,6 @@ func (p *provider) Follow(ctx context.Context, sink discovery.Sink) error {
 		return err
 	}
 	defer c.Close()
-	c.lists = p.env.Memory.Child()
-	defer c.lists.Close()
 	return newFollower(p, c, sink).run(ctx)
 }
 
@@ -69,8 +65,6 @@ func (p *provider) Follow(ctx context.Context, sink discovery.Sink) error {
 type client struct {
 	*httpsource.Client
 	scope url.Values
-	// lists has the last response of each list, which the follower keeps.
-	lists *budget.Account
 }
 
 func (p *provider) connect(ctx context.Context) (*client, error) {
@@ -79,7 +73,6 @@ func (p *provider) connect(ctx context.Context) (*client, error) {
 		return nil, err
 	}
 	c := &client{scope: url.Values{}, Client: httpsource.New(httpsource.Settings{
-		Memory:  p.env.Memory,
 		Product: "Consul", Address: p.address, Dial: p.env.Dial, TLS: config, Token: httpsource.SecretToken(p.env.Secret, p.spec.GetTokenSecret()),
 		DeniedHint: "check token_secret; importing requires service:read and node:read, and registering requires write for both",
 	})}
@@ -98,11 +91,6 @@ func (c *client) get(ctx context.Context, timeout time.Duration, path string, qu
 	header, err := c.Call(ctx, timeout, httpsource.Request{Path: "/v1/" + path, Query: query}, into)
 	if err != nil {
 		return 0, err
-	}
-	if path == servicesPath || path == nodesPath || strings.HasPrefix(path, checksPath) {
-		if err := c.lists.Hold(path, into); err != nil {
-			return 0, err
-		}
 	}
 	index, err := strconv.ParseUint(header.Get("X-Consul-Index"), 10, 64)
 	if err != nil {

@@ -36,9 +36,6 @@ type service struct {
 func (f *follower) refresh(ctx context.Context, names []string, probe bool, report func(string, []discovery.Endpoint)) error {
 	var mu sync.Mutex
 	store := func(name string, s *service, endpoints []discovery.Endpoint) error {
-		if err := f.memory.Hold(name, []any{s, endpoints}); err != nil {
-			return err
-		}
 		if before := f.services[name]; before != nil {
 			f.endpoints -= before.endpoints
 		}

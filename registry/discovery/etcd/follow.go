@@ -68,7 +68,6 @@ func (m *member) list(ctx context.Context, sink discovery.Sink) (*etcdserverpb.R
 			problems[key] = ""
 		}
 	}
-	memory := m.env.Memory.Child()
 	header, err := m.scan(ctx, func(key string, value []byte) error {
 		e := m.entry(key, value)
 		if !e.selected {
@@ -82,14 +81,12 @@ func (m *member) list(ctx context.Context, sink discovery.Sink) (*etcdserverpb.R
 		if size += len(key) + len(value); len(keys) > maxKeys || size > maxBytes {
 			return errTooMany()
 		}
-		return memory.Hold(key, e)
+		return nil
 	})
 	if err != nil {
-		memory.Close()
 		return nil, err
 	}
-	m.memory.Close()
-	m.keys, m.memory = keys, memory
+	m.keys = keys
 	sink.Replace(groups)
 	for key, problem := range problems {
 		sink.Problem(key, problem)
@@ -179,13 +176,9 @@ func (m *member) apply(event *mvccpb.Event, sink discovery.Sink) error {
 		return nil
 	case !e.selected:
 		delete(m.keys, key)
-		m.memory.Release(key)
 	case !existed && len(m.keys) >= maxKeys:
 		return errTooMany()
 	default:
-		if err := m.memory.Hold(key, e); err != nil {
-			return err
-		}
 		m.keys[key] = e.problem != ""
 	}
 	sink.Update(key, e.endpoints)

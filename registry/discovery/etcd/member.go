@@ -23,10 +23,8 @@ import (
 )
 
 const (
-	maxResponse = 64 << 20
-	// maxTenantResponse is small, because it is reserved in advance. It exceeds the fragments of a watch.
-	maxTenantResponse = 3 << 20
-	requestTimeout    = 15 * time.Second
+	maxResponse    = 64 << 20
+	requestTimeout = 15 * time.Second
 )
 
 // member is a connection to one member of the cluster. It uses etcd's gRPC stubs, because etcd's client resumes a
@@ -38,13 +36,6 @@ type member struct {
 	token        atomic.Pointer[string]
 	// responded is set after the first successful call.
 	responded atomic.Bool
-}
-
-func (p *provider) maxResponse() int {
-	if p.env.Memory != nil {
-		return maxTenantResponse
-	}
-	return maxResponse
 }
 
 func (p *provider) connect(ctx context.Context, endpoint *url.URL) (*member, error) {
@@ -59,7 +50,7 @@ func (p *provider) connect(ctx context.Context, endpoint *url.URL) (*member, err
 	host := net.JoinHostPort(endpoint.Hostname(), cmp.Or(endpoint.Port(), "2379"))
 	conn, err := grpc.NewClient("passthrough:///"+host, grpc.WithTransportCredentials(transport), grpc.WithNoProxy(),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return p.env.Dial(ctx, "tcp", host) }),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(p.maxResponse())))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)))
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "cannot connect to etcd at %s: %v", host, err)
 	}
@@ -129,7 +120,7 @@ func (m *member) explain(err error) error {
 	case is(err, rpctypes.ErrPermissionDenied), s.Code() == codes.PermissionDenied:
 		return fault.New(fault.Denied, "etcd at %s denied the request: %.200s", m.host, text).WithHint("let the user read the prefix %s", m.prefix)
 	case s.Code() == codes.ResourceExhausted && strings.Contains(text, "larger than max"):
-		return fault.New(fault.TooLarge, "a response of etcd at %s is larger than %s", m.host, fault.Size(m.maxResponse()))
+		return fault.New(fault.TooLarge, "a response of etcd at %s is larger than %s", m.host, fault.Size(maxResponse))
 	case s.Code() == codes.DeadlineExceeded:
 		return fault.New(fault.Unavailable, "etcd at %s did not respond in time", m.host)
 	default:

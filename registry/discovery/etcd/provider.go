@@ -16,7 +16,6 @@ import (
 	"supercluster/internal/base/retry"
 	"supercluster/registry/discovery"
 	"supercluster/registry/discovery/httpsource"
-	"supercluster/registry/discovery/internal/budget"
 	"supercluster/registry/valid"
 )
 
@@ -38,8 +37,6 @@ type provider struct {
 	current int
 	// keys has the selected keys, and for each whether it has a problem.
 	keys map[string]bool
-	// memory has the size of each of them.
-	memory *budget.Account
 }
 
 // New is the discovery.Factory for etcd.
@@ -79,10 +76,6 @@ func (p *provider) Follow(ctx context.Context, sink discovery.Sink) error {
 }
 
 func (p *provider) followMember(ctx context.Context, sink discovery.Sink) error {
-	if err := p.env.Memory.Reserve("responses", 2*p.maxResponse()); err != nil { // for a read and the watch
-		return err
-	}
-	defer p.env.Memory.Release("responses")
 	m, err := p.connect(ctx, p.endpoints[p.current])
 	if err != nil {
 		return err

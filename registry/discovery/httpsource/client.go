@@ -22,7 +22,6 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"supercluster/internal/base/fault"
-	"supercluster/registry/discovery/internal/budget"
 )
 
 const (
@@ -48,8 +47,6 @@ type Settings struct {
 	Token func(context.Context) ([]byte, error)
 	// DeniedHint is added to the errors for the statuses 401 and 403.
 	DeniedHint string
-	// Memory is charged for the responses that are being decoded. It can be nil.
-	Memory *budget.Account
 }
 
 // Client sends requests to one source.
@@ -148,21 +145,12 @@ func (c *Client) Call(ctx context.Context, timeout time.Duration, r Request, int
 		return nil, err
 	}
 	defer func() { _ = res.Body.Close() }()
-	values, release := c.Stream(res.Body, MaxResponse)
-	defer release()
 	if into == nil {
 		_, err = io.Copy(io.Discard, &limitedReader{from: res.Body, limit: MaxResponse})
-	} else if err = values.Next(into); err == nil {
+	} else if err = NewStream(res.Body, MaxResponse).Next(into); err == nil {
 		_, _ = io.CopyN(io.Discard, res.Body, maxErrorBody) // the connection is reused only after the end of the body
 	}
 	return res.Header, c.Explain(err)
-}
-
-// Stream is NewStream within the client's memory, which the largest value occupies until release is called.
-func (c *Client) Stream(body io.Reader, limit int) (_ *Stream, release func()) {
-	s := NewStream(body, limit)
-	s.counter.memory = c.settings.Memory.Child()
-	return s, s.counter.memory.Close
 }
 
 func (c *Client) token(ctx context.Context) (string, error) {

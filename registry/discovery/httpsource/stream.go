@@ -5,15 +5,11 @@ import (
 	"io"
 
 	"supercluster/internal/base/fault"
-	"supercluster/registry/discovery/internal/budget"
 )
 
 // MaxElements limits the elements of all arrays in one value. The size alone does not bound the memory, since an empty
 // element is decoded into a whole struct.
 const MaxElements = 1_000_000
-
-// These estimate the memory that decoding takes for a byte, for a field of an object, and for an element of an array.
-const byteCost, fieldCost, elementCost = 3, 32, 256
 
 // Stream decodes a sequence of JSON values, each of a limited size. It is not safe for concurrent use.
 type Stream struct {
@@ -31,7 +27,7 @@ func NewStream(body io.Reader, limit int) *Stream {
 
 // Next decodes the next value. It returns io.EOF if the body ends between two values.
 func (s *Stream) Next(into any) error {
-	s.reader.start, s.counter.elements, s.counter.cost = s.decoder.InputOffset(), 0, 0
+	s.reader.start, s.counter.elements = s.decoder.InputOffset(), 0
 	return s.decoder.Decode(into)
 }
 
@@ -39,9 +35,6 @@ func (s *Stream) Next(into any) error {
 type elementCounter struct {
 	from     io.Reader
 	elements int
-	// cost is the memory for the current value, and reserved the most that any has taken.
-	cost, reserved int
-	memory         *budget.Account
 	// open has the brackets and braces that are not closed. The decoder limits their depth.
 	open              []byte
 	inString, escaped bool
@@ -63,17 +56,7 @@ func (c *elementCounter) Read(p []byte) (int, error) {
 			c.open = c.open[:max(last, 0)]
 		case b == ',' && last >= 0 && c.open[last] == '[':
 			c.elements++
-			c.cost += elementCost
-		case b == ',':
-			c.cost += fieldCost
 		}
-	}
-	c.cost += n * byteCost
-	if c.cost > c.reserved {
-		if err := c.memory.Reserve("", c.cost); err != nil {
-			return 0, err
-		}
-		c.reserved = c.cost
 	}
 	if c.elements >= MaxElements {
 		return 0, fault.New(fault.TooLarge, "a response of the source has more than %d list elements", MaxElements)

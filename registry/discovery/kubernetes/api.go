@@ -108,9 +108,7 @@ func (w *watch) receive(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = res.Body.Close() }()
-	events, release := client.Stream(res.Body, maxEvent)
-	defer release()
-	for {
+	for events := httpsource.NewStream(res.Body, maxEvent); ; {
 		w.sink.Contact()
 		var e event
 		if err := events.Next(&e); errors.Is(err, io.EOF) {

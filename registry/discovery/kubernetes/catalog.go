@@ -9,7 +9,6 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/registry/discovery"
-	"supercluster/registry/discovery/internal/budget"
 )
 
 // maxObjects bounds the sum of the selected EndpointSlices and their endpoints.
@@ -33,7 +32,6 @@ type listing struct {
 	// serviceOf has the name of each group's service.
 	serviceOf map[string]string
 	objects   int
-	memory    *budget.Account
 	// inNamespace counts the slices of each namespace.
 	inNamespace map[string]int
 }
@@ -58,10 +56,7 @@ func newCatalog(qualify bool, env discovery.Environment) *catalog {
 }
 
 func (c *catalog) newListing() *listing {
-	return &listing{
-		name: c.serviceName, services: map[string]*service{}, serviceOf: map[string]string{}, inNamespace: map[string]int{},
-		memory: c.env.Memory.Child(),
-	}
+	return &listing{name: c.serviceName, services: map[string]*service{}, serviceOf: map[string]string{}, inNamespace: map[string]int{}}
 }
 
 // serviceName is empty for a slice that is not imported.
@@ -98,7 +93,6 @@ func (c *catalog) replace(next *listing, sink discovery.Sink) {
 			}
 		}
 	}
-	c.memory.Close()
 	c.listing = next
 	sink.Replace(groups)
 	for group, problem := range problems {
@@ -170,9 +164,6 @@ func (l *listing) add(slice *endpointSlice) error {
 		return fault.New(fault.TooLarge, "the cluster has more than %d EndpointSlices and endpoints", maxObjects).
 			WithHint("select fewer with namespaces, selector or services")
 	}
-	if err := l.memory.Hold(group, slice); err != nil {
-		return err
-	}
 	if l.services[name] == nil {
 		l.services[name] = &service{slices: map[string]*endpointSlice{}}
 	}
@@ -187,7 +178,6 @@ func (l *listing) remove(group string) string {
 	name := l.serviceOf[group]
 	if name != "" {
 		slice := l.services[name].slices[group]
-		l.memory.Release(group)
 		l.objects -= 1 + len(slice.Endpoints)
 		l.inNamespace[slice.Metadata.Namespace]--
 		delete(l.services[name].slices, group)

@@ -68,7 +68,6 @@ func (p *provider) Follow(ctx context.Context, sink discovery.Sink) error {
 	if err != nil {
 		return err
 	}
-	settings.Memory = p.env.Memory
 	api := &apiServer{client: httpsource.New(settings), selector: p.spec.GetSelector()}
 	defer api.client.Close()
 	for expirations := 0; ; {
@@ -94,7 +93,6 @@ func (p *provider) listAndWatch(ctx context.Context, api *apiServer, sink discov
 	for i, namespace := range p.namespaces {
 		var err error
 		if versions[i], err = api.list(ctx, namespace, listed.add); err != nil {
-			listed.memory.Close()
 			return err
 		}
 	}

@@ -22,7 +22,6 @@ import (
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/testdiscovery"
 	"supercluster/registry/discovery"
-	"supercluster/registry/discovery/internal/budget"
 )
 
 // fakeAPI serves one slice on each page, and the events that it is sent. An empty event ends a watch.
@@ -307,38 +306,4 @@ func TestCatalog_ReportsAnEmptyNamespace(t *testing.T) {
 			t.Errorf("deleted %v: got the problems %v", deleted, got)
 		}
 	}
-}
-
-func TestFollow_SharesTheMemoryOfItsTenant(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		tenant := budget.New(1 << 20)
-		start := func(slices ...string) (*testdiscovery.Rig, *fakeAPI, <-chan error) {
-			r, api := testdiscovery.New(t), &fakeAPI{events: make(chan string), slices: slices}
-			r.Serve(api, nil)
-			env := r.Environment()
-			env.Memory = tenant.Child()
-			p, err := New(&pb.Discovery{Kubernetes: &pb.KubernetesDiscovery{Address: "http://api.test"}}, env)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return r, api, r.Follow(p)
-		}
-		large := func(name string) string { return sliceOf("shop", name+strings.Repeat("x", 50<<10), "web", "10.0.0.1") }
-		_, api, _ := start("")
-		for range 100 { // a replaced slice is counted once
-			api.send("MODIFIED", large("same"))
-		}
-		r, _, result := start(`"` + strings.Repeat("x", 1<<20) + `"`)
-		r.Fails(result, "need more than 1")
-
-		var many []string
-		for i := range 20 {
-			many = append(many, large(fmt.Sprint(i)))
-		}
-		r, _, result = start(many...)
-		r.Fails(result, "need more than 1")
-		if tenant.Reserve("rest", 600<<10) != nil || tenant.Reserve("rest", 1000<<10) == nil {
-			t.Error("the failed providers still hold memory, or the running one holds none")
-		}
-	})
 }
