@@ -26,8 +26,7 @@ func Recipients(keys []string) ([]age.Recipient, error) {
 	return all, nil
 }
 
-// Encrypt passes what write writes to w, encrypted if there are recipients.
-func Encrypt(w io.Writer, recipients []age.Recipient, write func(io.Writer) error) error {
+func encrypt(w io.Writer, recipients []age.Recipient, write func(io.Writer) error) error {
 	if len(recipients) == 0 {
 		return write(w)
 	}

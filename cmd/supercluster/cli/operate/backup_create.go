@@ -61,20 +61,16 @@ copies elsewhere.`,
 		if err = cmp.Or(err, a.CheckOutput(), bucket.Prepare(cmd, *out)); err != nil {
 			return err
 		}
-		to := &backupTarget{out: *out, access: bucket.Access}
-		save := func(from backupProducer) error { return saveBackup(cmd.Context(), a, from, to) }
+		save := func(from backupProducer) error { return saveBackup(cmd.Context(), a, from, *out, bucket.Access) }
 		if *dataDir != "" {
 			from, err := stoppedNodeBackup(a, *dataDir, local, *group)
 			if err != nil {
 				return err
 			}
-			to.warnIfOthersAreEncrypted(cmd.Context(), a)
 			return save(from)
 		}
 		return a.Connect(func(c *cli.Client) error {
-			if err := to.followSchedules(cmd.Context(), a, c); err != nil {
-				return err
-			}
+			warnIfSchedulesEncrypt(cmd.Context(), a, c, *out)
 			var silence time.Duration
 			if cmd.Flags().Changed("timeout") {
 				silence = a.Flags.Timeout

@@ -9,10 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-
-	"filippo.io/age"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
@@ -22,54 +19,29 @@ import (
 	"supercluster/region/record"
 )
 
-// backupTarget is where and how a manual backup is stored.
-type backupTarget struct {
-	out        string
-	access     archive.Access
-	recipients []age.Recipient
-}
-
-// followSchedules adopts the recipients of the schedules that write to the same location.
-func (t *backupTarget) followSchedules(ctx context.Context, a *cli.App, c *cli.Client) error {
-	if t.out == standardStream {
-		return nil
+// warnIfSchedulesEncrypt warns that a manual backup is plaintext in a location whose scheduled backups are encrypted.
+func warnIfSchedulesEncrypt(ctx context.Context, a *cli.App, c *cli.Client, out string) {
+	if out == standardStream {
+		return
 	}
-	listing, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
 	all, err := cli.Pages(func(token string) ([]*pb.Resource, string, error) {
-		r, err := c.Resources.ListResources(listing, &pb.ListResourcesRequest{
+		r, err := c.Resources.ListResources(ctx, &pb.ListResourcesRequest{
 			Kind: record.KindBackupSchedule.Name(), Read: c.Read, PageSize: cli.PageSize, PageToken: token,
 		})
 		return r.GetResources(), r.GetNextPageToken(), err
 	})
-	if err != nil { // this may be the last chance to make a backup
-		t.warnIfOthersAreEncrypted(ctx, a)
-		return nil
-	}
-	var keys []string
-	for _, r := range all {
-		if s := r.GetBackupSchedule(); len(s.GetRecipients()) > 0 && sameLocation(s.GetTo(), t.out) {
-			keys = append(keys, s.GetRecipients()...)
-			a.Remark("encrypting the backup for the recipients of schedule %s, which writes to the same location", s.GetName())
-		}
-	}
-	t.recipients, err = archive.Recipients(slices.Compact(slices.Sorted(slices.Values(keys))))
-	return err
-}
-
-// warnIfOthersAreEncrypted is for a backup whose recipients are unknown.
-func (t *backupTarget) warnIfOthersAreEncrypted(ctx context.Context, a *cli.App) {
-	if t.out == standardStream {
-		return
-	}
-	at, err := archive.Open(t.out, t.access)
 	if err != nil {
-		return // the backup reports it
+		return // a backup does not require access to the schedules
 	}
-	defer at.Close()
-	if files, err := at.List(ctx); err == nil && slices.ContainsFunc(files, func(f archive.File) bool { return f.Encrypted }) {
-		a.Remark("warning: this backup is not encrypted like the others in %s, because the schedules cannot be read; "+
-			"to encrypt it, pipe `--out -` through age", t.out)
+	for _, r := range all {
+		if s := r.GetBackupSchedule(); len(s.GetRecipients()) > 0 && sameLocation(s.GetTo(), out) {
+			a.Remark("warning: this backup is not encrypted, although schedule %s encrypts its backups in the same location; "+
+				"to encrypt one, run `supercluster backup create --out - | age -r %s > NAME%s`",
+				s.GetName(), strings.Join(s.GetRecipients(), " -r "), backup.Suffix+archive.EncryptedSuffix)
+			return
+		}
 	}
 }
 
@@ -82,34 +54,8 @@ func sameLocation(x, y string) bool {
 	return err == nil && other == nil && os.SameFile(first, second)
 }
 
-// write is copyBackup with the encryption of the target. The size of the result is that of the stored file.
-func (t *backupTarget) write(
-	ctx context.Context, a *cli.App, from backupProducer, w io.Writer, explain func(error) error,
-) (backupText, error) {
-	var made backupText
-	stored := &countingWriter{w: w}
-	err := archive.Encrypt(stored, t.recipients, func(w io.Writer) (err error) {
-		made, err = copyBackup(ctx, a, from, w, explain)
-		return err
-	})
-	made.Size = stored.size
-	if stored.err != nil {
-		return made, explain(stored.err)
-	}
-	return made, err
-}
-
-func (t *backupTarget) name(h *backup.Header) string {
-	name := fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format("20060102T150405.000Z"), h.Revision, backup.Suffix)
-	if len(t.recipients) > 0 {
-		name += archive.EncryptedSuffix
-	}
-	return name
-}
-
 // saveBackup stores a backup where --out says, and prints what it is of.
-func saveBackup(ctx context.Context, a *cli.App, from backupProducer, to *backupTarget) (err error) {
-	out := to.out
+func saveBackup(ctx context.Context, a *cli.App, from backupProducer, out string, access archive.Access) (err error) {
 	var made backupText
 	report := a
 	switch {
@@ -120,9 +66,9 @@ func saveBackup(ctx context.Context, a *cli.App, from backupProducer, to *backup
 		made, err = copyBackup(ctx, a, from, a.Out, cli.WriteError)
 		made.File, report = out, a.ReportingOnStderr()
 	case archive.IsBucket(out):
-		made, err = backupToBucket(ctx, a, from, to)
+		made, err = backupToBucket(ctx, a, from, out, access)
 	default:
-		made, err = backupToFolder(ctx, a, from, to)
+		made, err = backupToFolder(ctx, a, from, out)
 	}
 	if err != nil {
 		return err
@@ -158,9 +104,12 @@ func copyBackup(ctx context.Context, a *cli.App, from backupProducer, w io.Write
 	return made, err
 }
 
+func backupName(h *backup.Header) string {
+	return fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format("20060102T150405.000Z"), h.Revision, backup.Suffix)
+}
+
 // backupToFolder writes a backup under a name that says that it is not finished, and gives it its name at the end.
-func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, to *backupTarget) (made backupText, err error) {
-	dir := to.out
+func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, dir string) (made backupText, err error) {
 	// The folder comes first: the server begins at once when it is asked, and pins its state.
 	_, missing := os.Stat(dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -179,10 +128,10 @@ func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, to *ba
 			}
 		}
 	}()
-	if made, err = to.write(ctx, a, from, file, func(err error) error { return backupFault(dir, err) }); err != nil {
+	if made, err = copyBackup(ctx, a, from, file, func(err error) error { return backupFault(dir, err) }); err != nil {
 		return made, err
 	}
-	made.File = filepath.Join(dir, to.name(made.Backup))
+	made.File = filepath.Join(dir, backupName(made.Backup))
 	if err = errors.Join(file.Sync(), file.Close()); err == nil {
 		err = atomicfile.Rename(file.Name(), made.File)
 	}
@@ -194,8 +143,8 @@ func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, to *ba
 
 // backupToBucket goes through a temporary file, because the server drops a client that pauses for
 // as long as the upload of one part may take.
-func backupToBucket(ctx context.Context, a *cli.App, from backupProducer, to *backupTarget) (made backupText, err error) {
-	bucket, err := archive.Open(to.out, to.access)
+func backupToBucket(ctx context.Context, a *cli.App, from backupProducer, target string, access archive.Access) (made backupText, err error) {
+	bucket, err := archive.Open(target, access)
 	if err != nil {
 		return made, err
 	}
@@ -209,17 +158,17 @@ func backupToBucket(ctx context.Context, a *cli.App, from backupProducer, to *ba
 	if err := os.Remove(file.Name()); err != nil { // so that nothing stays if the process is killed
 		return made, explain(err)
 	}
-	if made, err = to.write(ctx, a, from, file, explain); err != nil {
+	if made, err = copyBackup(ctx, a, from, file, explain); err != nil {
 		return made, err
 	}
 	stored, err := bucket.PutEntry(ctx, func(w io.Writer) (string, error) {
 		_, err := io.Copy(w, io.NewSectionReader(file, 0, made.Size))
-		return to.name(made.Backup), err
+		return backupName(made.Backup), err
 	})
 	if warning := bucket.Warning(); warning != "" {
 		a.Remark("warning: %s", warning)
 	}
-	made.File = strings.TrimRight(to.out, "/") + "/" + stored.Name
+	made.File = strings.TrimRight(target, "/") + "/" + stored.Name
 	return made, err
 }
 
