@@ -137,3 +137,30 @@ func TestPlacements(t *testing.T) {
 		t.Errorf("disagreements %v, %v", disagreements, err)
 	}
 }
+
+func TestShadowing_IgnoresEqualPolicies(t *testing.T) {
+	s := testfederation.New(t, dc1, "dc1")
+	tb := New(s.Here, s.Peers(map[string][16]byte{"dc2": dc2}))
+	if err := tb.LinkTenant(t.Context(), dc2, remote, 1, record.Writer{}); err != nil {
+		t.Fatal(err)
+	}
+	intention := func(tenant string, action pb.IntentionAction) []byte {
+		value, err := local.Encode(&pb.Intention{
+			Tenant: tenant, Source: "web", Destination: "db", Action: action, Description: tenant, Consul: &pb.ConsulIntention{Id: tenant},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return value
+	}
+	allow, deny := pb.IntentionAction_INTENTION_ACTION_ALLOW, pb.IntentionAction_INTENTION_ACTION_DENY
+	s.Put(record.KindIntention, "equal", intention("default", deny))
+	s.Put(record.KindIntention, "differs", intention("default", allow))
+	s.Import(dc2, record.Channel{ID: 2, Name: "all", Class: record.ClassConfig, Projection: record.ProjectionFull},
+		testfederation.Item(remote, record.KindIntention, "equal", intention("theirs", deny)),
+		testfederation.Item(remote, record.KindIntention, "differs", intention("theirs", deny)))
+	got, err := tb.Shadowing(1, 1, &pb.Placement{Namespace: "default", Home: "dc2"})
+	if err != nil || len(got) != 1 || got[0].Name != "differs" {
+		t.Errorf("got %v, %v; want only the intention that differs", got, err)
+	}
+}

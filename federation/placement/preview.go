@@ -5,10 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry"
 )
 
 // counter counts hidden records by the rules with which the state machine retains them.
@@ -210,8 +214,8 @@ func (tb *Table) Adoptable(tenant, namespace uint32, prefix string, own bool) (c
 	return counts, err
 }
 
-// Shadowing returns the local policies that a change of placements would put in front of policies of their new home, as far as
-// those have arrived. p has the name of the namespace, and no home if the placement is deleted.
+// Shadowing returns the local policies that a change of placements would put in front of different policies of their new home, as
+// far as those have arrived. p has the name of the namespace, and no home if the placement is deleted.
 func (tb *Table) Shadowing(tenant, namespace uint32, p *pb.Placement) (all []record.Key, err error) {
 	var home [16]byte
 	if p.GetHome() != "" {
@@ -231,23 +235,27 @@ func (tb *Table) Shadowing(tenant, namespace uint32, p *pb.Placement) (all []rec
 			now = &record.FederatedNamespace{}
 		}
 		next := placedAnew(now, regions, p.GetPrefix(), home, p.GetHome() == "")
-		moved := map[uint32]map[record.FeedKey]record.Key{} // by the new home
+		moved := map[uint32]map[record.FeedKey]record.Record{} // by the new home
 		err = eachPlaced(r, tenant, namespace, p.GetPrefix(), func(rec *record.Record) error {
 			k, to := rec.Key, next.Home(rec.Key.Name).Home
 			if rec.Origin == (record.Origin{}) && state.IsPolicy(k.Kind) && to > state.AliasSelf && to != now.Home(k.Name).Home {
 				if moved[to] == nil {
-					moved[to] = map[record.FeedKey]record.Key{}
+					moved[to] = map[record.FeedKey]record.Record{}
 				}
 				k.Name = strings.Clone(k.Name)
-				moved[to][record.FeedKey{Kind: k.Kind, Name: k.Name}] = k
+				whole, _, err := state.Get(r, k, 0)
+				if err != nil {
+					return err
+				}
+				moved[to][record.FeedKey{Kind: k.Kind, Name: k.Name}] = record.Record{Key: k, Value: whole.Value}
 			}
 			return nil
 		})
 		for to, local := range moved {
-			err = cmp.Or(err, state.EachAdoptable(r, to, tenant, p.GetNamespace(), func(k *record.FeedKey) {
+			err = cmp.Or(err, state.EachAdoptablePolicy(r, to, tenant, p.GetNamespace(), func(k *record.FeedKey, value []byte) {
 				name := record.FeedKey{Kind: k.Kind, Name: k.Name}
-				if key, collides := local[name]; collides {
-					all = append(all, key)
+				if own, collides := local[name]; collides && !samePolicy(k.Kind, own.Value, value) {
+					all = append(all, own.Key)
 					delete(local, name)
 				}
 			}))
@@ -255,4 +263,23 @@ func (tb *Table) Shadowing(tenant, namespace uint32, p *pb.Placement) (all []rec
 		return err
 	})
 	return all, err
+}
+
+// samePolicy reports whether two stored policies are equal apart from their metadata. It is false if one cannot be decoded.
+func samePolicy(kind record.Kind, x, y []byte) bool {
+	resource := new(pb.Resource).ProtoReflect()
+	var decoded [2]proto.Message
+	for i, value := range [][]byte{x, y} {
+		m := resource.NewField(resource.Descriptor().Fields().ByName(registry.FieldOf(kind))).Message()
+		if proto.Unmarshal(value, m.Interface()) != nil {
+			return false
+		}
+		for _, name := range []protoreflect.Name{"tenant", "namespace", "description", "consul"} {
+			if field := m.Descriptor().Fields().ByName(name); field != nil {
+				m.Clear(field)
+			}
+		}
+		decoded[i] = m.Interface()
+	}
+	return proto.Equal(decoded[0], decoded[1])
 }

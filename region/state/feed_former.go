@@ -134,6 +134,31 @@ func lastLinked(r Reader, alias, tenant uint32) (remote [16]byte, linked bool, e
 // EachAdoptable calls fn with the stored placed records of a region, visible or not, that an adoption
 // in a namespace can take over. A record occurs once for each channel that carries it.
 func EachAdoptable(r Reader, alias, tenant uint32, namespace string, fn func(*record.FeedKey)) error {
+	return eachAdoptableRow(r, alias, tenant, namespace, func(k *record.FeedKey, _ []byte) error {
+		fn(k)
+		return nil
+	})
+}
+
+// EachAdoptablePolicy is EachAdoptable for policies, with their values. A value is valid only during the call.
+func EachAdoptablePolicy(r Reader, alias, tenant uint32, namespace string, fn func(k *record.FeedKey, value []byte)) error {
+	return eachAdoptableRow(r, alias, tenant, namespace, func(k *record.FeedKey, stored []byte) error {
+		if !IsPolicy(k.Kind) {
+			return nil
+		}
+		row, err := record.DecodeImported(stored)
+		if err != nil {
+			return err
+		}
+		entry, err := record.DecodeFeedEntry(row.Entry)
+		if err == nil {
+			fn(k, entry.Value)
+		}
+		return err
+	})
+}
+
+func eachAdoptableRow(r Reader, alias, tenant uint32, namespace string, fn func(k *record.FeedKey, row []byte) error) error {
 	remote, _, err := lastLinked(r, alias, tenant)
 	if err != nil {
 		return err
@@ -144,9 +169,9 @@ func EachAdoptable(r Reader, alias, tenant uint32, namespace string, fn func(*re
 	}
 	return eachFeedState(r, alias, func(channel uint32, _ *record.FeedState) error {
 		from := record.AppendImportedKey(nil, alias, channel, remote[:])
-		return scan(r, from, record.PrefixSuccessor(bytes.Clone(from)), func(key, _ []byte) error {
+		return scan(r, from, record.PrefixSuccessor(bytes.Clone(from)), func(key, row []byte) error {
 			if k, err := record.DecodeFeedKey(record.ImportedFeedKey(key)); err == nil && k.Namespace == namespace && !k.Regional && selector.Picks(&k) {
-				fn(&k)
+				return fn(&k, row)
 			}
 			return nil
 		})
