@@ -53,19 +53,23 @@ func (f *Federation) HasWrites(v *registry.View, in registry.NamespaceKey, by ti
 	}), err
 }
 
-// HasPolicies reports whether the configuration of the homes of a namespace has arrived once, however old it is now. f can be nil.
-func (f *Federation) HasPolicies(v *registry.View, in registry.NamespaceKey) (has bool, _ error) {
+// AwaitedHome names a home that can have mesh policies or intentions of a namespace, and whose configuration has never arrived.
+// It is empty if there is none. f can be nil.
+func (f *Federation) AwaitedHome(v *registry.View, in registry.NamespaceKey) (string, error) {
 	tenant, namespace, ok := v.NamespaceIDs(in.Tenant, in.Namespace)
 	if f == nil || !ok || !f.peers.Federated(tenant, namespace) {
-		return true, nil
+		return "", nil
 	}
-	homes, err := f.adopter.RemoteHomes(adoption.Space{Tenant: tenant, Namespace: namespace})
-	for i := 0; err == nil && i < len(homes); i++ {
-		if has, err = f.hasConfigOf(homes[i]); !has {
-			return false, err
+	homes, err := f.adopter.PolicyHomes(adoption.Space{Tenant: tenant, Namespace: namespace})
+	if err != nil {
+		return "", err
+	}
+	for _, home := range homes {
+		if has, err := f.hasConfigOf(home); err != nil || !has {
+			return f.peers.Name(home), err
 		}
 	}
-	return err == nil, err
+	return "", nil
 }
 
 // hasConfigOf falls back on the stored channels, because the age of a region is unknown after a start until it responds.

@@ -68,9 +68,9 @@ func (l *late) HasWrites(v *registry.View, in registry.NamespaceKey, by time.Tim
 	return l.federation.HasWrites(v, in, by)
 }
 
-// HasPolicies implements guests.Copies.
-func (l *late) HasPolicies(v *registry.View, in registry.NamespaceKey) (bool, error) {
-	return l.federation.HasPolicies(v, in)
+// AwaitedHome implements guests.Copies.
+func (l *late) AwaitedHome(v *registry.View, in registry.NamespaceKey) (string, error) {
+	return l.federation.AwaitedHome(v, in)
 }
 
 // Missed implements guests.Copies.

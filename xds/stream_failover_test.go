@@ -65,8 +65,11 @@ func (f *failoverRig) HasWrites(*registry.View, registry.NamespaceKey, time.Time
 	return f.takenOver.Load(), nil
 }
 
-func (f *failoverRig) HasPolicies(*registry.View, registry.NamespaceKey) (bool, error) {
-	return !f.unfilled.Load(), nil
+func (f *failoverRig) AwaitedHome(*registry.View, registry.NamespaceKey) (string, error) {
+	if f.unfilled.Load() {
+		return "dc2", nil
+	}
+	return "", nil
 }
 
 func (f *failoverRig) Missed([16]byte) (time.Duration, bool) {
@@ -518,7 +521,7 @@ func TestSidecar_WaitsForTheFirstCopyOfItsIntentions(t *testing.T) {
 	f := newFailoverRig(t)
 	f.unfilled.Store(true)
 	hello := func(metadata ...string) testxds.DeltaStream { return f.open(failoverHello("dc1", metadata...)) }
-	f.ended(hello(resources.MetadataRole, "sidecar", resources.MetadataService, "web"), "has not received the intentions")
+	f.ended(hello(resources.MetadataRole, "sidecar", resources.MetadataService, "web"), "region adopt dc2")
 	f.served(hello())
 	f.unfilled.Store(false)
 	_, err := hello(resources.MetadataRole, "sidecar", resources.MetadataService, "web").Recv()

@@ -100,11 +100,11 @@ func (s *Server) awaitsIntentions(c *client) error {
 		return nil
 	}
 	for _, in := range []registry.NamespaceKey{c.namespace, registry.NamespaceOf(c.namespace.Tenant, registry.DefaultNamespace)} {
-		if has, err := s.cfg.Copies.HasPolicies(s.cfg.Views.View(), in); err != nil {
+		if home, err := s.cfg.Copies.AwaitedHome(s.cfg.Views.View(), in); err != nil {
 			return err
-		} else if !has {
-			return fault.New(fault.Unavailable, "this region has not received the intentions of namespace %q from their home yet", in.Namespace).
-				WithHint("see `supercluster federation lag`")
+		} else if home != "" {
+			return fault.New(fault.Unavailable, "this region has not received the intentions of namespace %q from their home %q yet",
+				in.Namespace, home).WithHint("see `supercluster federation lag`; if the home is lost, run `supercluster region adopt %s`", home)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry/valid"
 )
 
 // ServesProxies is StandsIn for the proxies of a peer, which also need its instances, and outlive its removal. member is
@@ -31,13 +32,22 @@ func (a *Adopter) SameHomes(in Space, peer [16]byte) (bool, error) {
 
 // RemoteHomes returns the peers that are the home of some part of a namespace.
 func (a *Adopter) RemoteHomes(in Space) (homes [][16]byte, err error) {
+	return a.remoteHomes(in, func(string) bool { return true })
+}
+
+// PolicyHomes is RemoteHomes for the prefixes with which the name of a policy, a DNS label, can start.
+func (a *Adopter) PolicyHomes(in Space) ([][16]byte, error) {
+	return a.remoteHomes(in, func(prefix string) bool { return valid.IsLabel(prefix) || valid.IsLabel(prefix+"a") })
+}
+
+func (a *Adopter) remoteHomes(in Space, counts func(prefix string) bool) (homes [][16]byte, err error) {
 	err = a.cfg.Here.Read(func(r state.Reader) error {
 		s, err := readSpace(r, in)
 		if err != nil || s == nil {
 			return err
 		}
 		for _, p := range s.Placements {
-			if p.Home > state.AliasSelf && !s.regions[p.Home-1].Removed {
+			if p.Home > state.AliasSelf && !s.regions[p.Home-1].Removed && counts(p.Prefix) {
 				homes = append(homes, s.id(p.Home))
 			}
 		}

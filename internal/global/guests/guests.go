@@ -27,8 +27,8 @@ type Copies interface {
 	SameHomes(v *registry.View, in registry.NamespaceKey, peer [16]byte) (bool, error)
 	// HasWrites reports whether this region has all that the homes of a namespace had written by some time.
 	HasWrites(v *registry.View, in registry.NamespaceKey, by time.Time) (bool, error)
-	// HasPolicies reports whether the configuration of the homes of a namespace has arrived once.
-	HasPolicies(v *registry.View, in registry.NamespaceKey) (bool, error)
+	// AwaitedHome names a home of the policies of a namespace whose configuration has never arrived, if there is one.
+	AwaitedHome(v *registry.View, in registry.NamespaceKey) (string, error)
 	// Missed returns for how long a peer may have worked without reaching this region, if that is known.
 	Missed(peer [16]byte) (d time.Duration, known bool)
 	// Removed reports whether the peers have removed this region after its takeover or retirement.

@@ -1,0 +1,32 @@
+package federation
+
+import (
+	"testing"
+	"time"
+
+	"supercluster/internal/testutil/bubble"
+	"supercluster/registry"
+)
+
+func TestAwaitedHome_OnlyWherePoliciesCanBe(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 20*time.Millisecond)
+		defer w.close()
+		a, b := w.region("alpha"), w.region("beta")
+		w.cut(a, b)
+		a.knows(b)
+		a.links(b)
+		a.federate(a)
+		for _, tt := range []struct{ prefix, want string }{{"app/", ""}, {"app.", ""}, {"web-", "beta"}} {
+			a.place(tt.prefix, b)
+			time.Sleep(time.Second)
+			v, err := loadView(a)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, err := a.servers[0].fed.AwaitedHome(v, registry.NamespaceOf("default", "default")); got != tt.want || err != nil {
+				t.Errorf("with the prefix %q: got %q, %v; want %q", tt.prefix, got, err, tt.want)
+			}
+		}
+	})
+}
