@@ -22,6 +22,7 @@ var (
 	vaultReads     = figure{"apis", "Secrets", "| Read | 64 | * | * | FIGURE |"}
 	builtinEnvoy   = figure{"proxies", "Built-in proxy", "| HTTP/1.1 | * | * | * | FIGURE |"}
 	builtinHAProxy = figure{"proxies", "Built-in proxy", "| HTTP/1.1 | * | FIGURE"}
+	sidecarRate    = figure{"proxies", "Built-in sidecars", "| HTTP/1.1 requests per CPU second | * | * | FIGURE |"}
 )
 
 // summary lists the ratios in the table and the chart of docs/benchmarks.md.
@@ -39,7 +40,8 @@ var summary = []struct {
 	{"Audited secret reads, 64 clients", "Vault 1.21", vaultReads},
 	{"AppRole logins, 64 clients", "Vault 1.21", figure{"apis", "Secrets", "| Login | 64 | * | * | FIGURE |"}},
 	{"An endpoint change, 1,000 streams of 1,000 clusters", "go-control-plane", figure{"control-plane", "xDS updates", "| 1,000 | 1,000 | * | * | FIGURE |"}},
-	{"HTTP through two sidecars", "Envoy by hand", figure{"proxies", "Service mesh", "| HTTP | * | * | FIGURE |"}},
+	{"HTTP through two Envoy sidecars", "Envoy by hand", figure{"proxies", "Service mesh", "| HTTP | * | * | FIGURE |"}},
+	{"Built-in sidecars, HTTP/1.1 GETs per core", "Envoy", sidecarRate},
 	{"Built-in proxy, HTTP/1.1 requests per core", "Envoy", builtinEnvoy},
 	{"Built-in proxy, HTTP/1.1 requests per core", "HAProxy", builtinHAProxy},
 	{"Built-in proxy, HTTP/1.1 requests per core", "NGINX", figure{"proxies", "Built-in proxy", "| HTTP/1.1 | * | * | FIGURE |"}},
@@ -61,6 +63,7 @@ var readmeResults = []struct {
 	{"Audited secret reads, 64 clients", "%s times the rate of Vault 1.21", vaultReads},
 	{"Built-in proxy, HTTP/1.1 requests per core", "%s times the rate of Envoy", builtinEnvoy},
 	{"The same", "%s times the rate of HAProxy", builtinHAProxy},
+	{"Built-in sidecars with mutual TLS, HTTP/1.1 GETs per core", "%s times the rate of Envoy", sidecarRate},
 }
 
 func TestDocs_Benchmarks(t *testing.T) {
