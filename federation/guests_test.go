@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"supercluster/internal/testutil/bubble"
+	"supercluster/region/record"
+	"supercluster/region/state"
 	"supercluster/registry"
 )
 
@@ -29,4 +31,10 @@ func TestAwaitedHome_OnlyWherePoliciesCanBe(t *testing.T) {
 			}
 		}
 	})
+}
+
+func loadView(s *site) (*registry.View, error) {
+	builder := registry.NewBuilder(s.name)
+	err := state.Load(s.store.pin(), registry.Kinds(), func(r record.Record) error { builder.Add(r); return nil })
+	return builder.View(record.Positions{}), err
 }

@@ -337,12 +337,6 @@ func observeRecords(s *site, services []string, out *operator.State) error {
 	return nil
 }
 
-func loadView(s *site) (*registry.View, error) {
-	builder := registry.NewBuilder(s.name)
-	err := state.Load(s.store.pin(), registry.Kinds(), func(r record.Record) error { builder.Add(r); return nil })
-	return builder.View(record.Positions{}), err
-}
-
 func (d *worldDriver) Read(region, name, token string, wait time.Duration) operator.Reading {
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
