@@ -55,9 +55,11 @@ clients-older      | those of 0.3.0, likewise                        | test-clie
 programs           | third-party programs                            | test-programs        | $apis migrate/ test/programs/ test/node/ conformance/consul/ tools/third-party.sh
 conformance        | the suites of etcd and Consul                   | test-etcd test-consul test-etcd-differential | $apis conformance/ tools/etcd-
 deploy             | packages, the image and the chart               | test-deploy          | deploy/ cmd/ node/ internal/config/ docs/ tools/version.sh
-kube-mesh          | injection and the mesh in a real cluster        | test-kubernetes RUN=^Test(Mesh|Ordinary)/^envoy | $cluster $traffic
+kube-mesh          | injection and the mesh in a real cluster        | test-kubernetes RUN=^Test(Mesh$|Ordinary)/^envoy | $cluster $traffic
 kube-mesh-builtin  | the same with built-in sidecars                 | test-kubernetes RUN=^Test(Mesh$|Ordinary)/^builtin | $cluster $traffic
 kube-mesh-mixed    | calls between sidecars of both engines          | test-kubernetes RUN=^Test(Mesh$|Ordinary)/^mixed | $cluster $traffic
+kube-controller    | the mesh guide, its upgrade, and the controller | test-kubernetes RUN=^Test(MeshGuide|MeshUpgrade|Controller) | $cluster $traffic
+kube-policies      | policies of pods, and hosts of Ingresses        | test-kubernetes RUN=^Test(Enforcement|IngressHosts) | $cluster $traffic
 kube-servers       | upgrades, scaling and lost volumes, likewise    | test-kubernetes RUN=^TestServers         | $cluster $store
 kube-chart         | certificates, gateways and federation, likewise | test-kubernetes RUN=^TestChart           | $cluster federation/ internal/certs/
 kube-resources     | custom resources, likewise                      | test-kubernetes RUN=^TestCustomResources | $cluster api/gen/ registry/

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -42,6 +43,36 @@ git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false com
 				if !slices.Contains(strings.Fields(lines[i]), part) {
 					t.Errorf("%s: %s is missing from %q", c.change, part, lines[i])
 				}
+			}
+		}
+	}
+}
+
+func TestFullScript_RunsEveryTestThatNeedsACluster(t *testing.T) {
+	t.Chdir("../../..")
+	cmd := exec.CommandContext(t.Context(), "tools/full.sh")
+	cmd.Env = append(os.Environ(), "DRY_RUN=1")
+	commands, err := cmd.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	selections := []string{"^TestStory$", "^TestInjectionDelay$"} // tools/kubernetes.sh selects these for their own parts
+	for _, match := range regexp.MustCompile(`make test-kubernetes RUN=([^/\n]+)`).FindAllSubmatch(commands, -1) {
+		selections = append(selections, string(match[1]))
+	}
+	selected := regexp.MustCompile(strings.Join(selections, "|"))
+	files, err := filepath.Glob("test/kubernetes/*_test.go")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found no tests: %v", err)
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, test := range regexp.MustCompile(`(?m)^func (Test\w+)\(t `).FindAllSubmatch(text, -1) {
+			if !selected.Match(test[1]) {
+				t.Errorf("no part in tools/full.sh runs %s", test[1])
 			}
 		}
 	}
