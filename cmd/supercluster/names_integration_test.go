@@ -13,7 +13,8 @@ func TestNames(t *testing.T) {
 	for path, text := range texts(t) {
 		for _, m := range said.FindAllStringSubmatch(text, -1) {
 			found++
-			if problem := unknownName(root, shellWord.FindAllString(m[1]+m[2], -1)); problem != "" {
+			line, _, _ := strings.Cut(m[1]+m[2], " | ") // the flags after a pipe belong to another program
+			if problem := unknownName(root, shellWord.FindAllString(line, -1)); problem != "" {
 				t.Errorf("%s: %q: %s", path, m[0], problem)
 			}
 		}
