@@ -55,7 +55,7 @@ func (d *vaultDev) testSops(t *testing.T, program string) {
 
 // testOpenTofu applies testdata/vault_engines.tf.
 func (db *vaultDatabase) testOpenTofu(t *testing.T, prefix string) {
-	db.sql(t, "CREATE ROLE reports; GRANT SELECT ON orders TO reports; GRANT reports TO keeper WITH ADMIN OPTION")
+	db.sql(t, "CREATE ROLE reports LOGIN; GRANT SELECT ON orders TO reports; GRANT reports TO keeper WITH ADMIN OPTION")
 	dir := t.TempDir()
 	importOK(0, os.WriteFile(filepath.Join(dir, "main.tf"), importOK(os.ReadFile("testdata/vault_engines.tf")), 0o600))
 	tofu := func(args string) {
