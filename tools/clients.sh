@@ -12,6 +12,14 @@ export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 each() { for language in python node rust; do "client/$language/check.sh" "$1"; done; }
 scenarios() { SUPERCLUSTER_SDKS=all go test -tags grpcnotrace,integration,full -count=1 -vet=off -ldflags=-w -timeout 1200s ./client/scenario; }
 
+# lint_docs_tool checks the only other Python source with the linter and the type checker of the Python library.
+lint_docs_tool() {
+	local bin=client/python/.venv/bin settings=(--no-cache --config client/python/pyproject.toml --line-length 140 tools/docs)
+	$bin/ruff check "${settings[@]}"
+	$bin/ruff format --check "${settings[@]}"
+	$bin/mypy --strict --ignore-missing-imports --cache-dir client/python/.mypy_cache tools/docs
+}
+
 release=${RELEASE:-e347c32}
 
 # enter_release changes to a new copy of the release.
@@ -31,7 +39,10 @@ enter_release() {
 }
 
 case "${1:-}" in
-lint) each lint ;;
+lint)
+	each lint
+	lint_docs_tool
+	;;
 short) each test ;;
 test)
 	each test

@@ -10,58 +10,67 @@ import re
 import shutil
 import sys
 from pathlib import Path
+from urllib.parse import unquote, urlsplit
 
 from markdown_it import MarkdownIt
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 INDEX = DOCS / "README.md"
-LINK = re.compile(r"(?<=\]\()(?![a-z]+:)([^)\s#]+)(?=(?:#[^)\s]*)?\))")  # the path of a relative link
+# A span of code, or the path of a relative link or of the definition of one.
+CODE_OR_PATH = re.compile(r"(`+).*?\1|(?:(?<=\]\()|(?<=\]: ))(?![a-z]+:)(?P<path>[^)\s#]+)")
+SHOWN = (".md", ".png", ".jpg", ".jpeg", ".gif", ".webp", ".svg", ".json")
 PARSER = MarkdownIt("commonmark").enable("table")
 
+Entry = str | dict[str, "str | list[Entry]"]
 
-def target(page, link):
+
+def target(page: Path, link: str) -> Path:
     """Returns the file or directory that a link leads to. A directory with a README stands for that page."""
-    path = Path(os.path.normpath(page.parent / link))
+    path = Path(os.path.normpath(page.parent / unquote(link)))
     return path / "README.md" if (path / "README.md").is_file() else path
 
 
-def linked(page, text):
-    """Returns the targets of the links in a text, in order and without duplicates."""
-    return list(dict.fromkeys(target(page, link) for link in LINK.findall(text)))
+def linked(page: Path, text: str) -> list[Path]:
+    """Returns the targets of the relative links and images in a text, in order and without duplicates."""
+    spans = (span for block in PARSER.parse(text) for span in block.children or [])
+    urls = (urlsplit(str(span.attrs.get("href") or span.attrs.get("src", ""))) for span in spans)
+    return list(dict.fromkeys(target(page, url.path) for url in urls if url.path and not url.scheme and not url.netloc))
 
 
-def published(path):
+def published(path: Path) -> Path:
     """Returns the name of a file in the site. Source files and directory listings end in .txt, so that browsers show them."""
-    return path if path.suffix in (".md", ".png", ".svg", ".json") else path.with_name(path.name + ".txt")
+    return path if path.suffix in SHOWN else path.with_name(path.name + ".txt")
 
 
-def convert(page):
+def convert(page: Path) -> tuple[str, list[Path]]:
     """Returns a page in the generator's dialect of Markdown, and the targets of its links."""
     text = page.read_text("utf-8")
-    lines, tokens, targets = text.split("\n"), PARSER.parse(text), []
+    lines, targets = text.split("\n"), linked(page, text)
+    blocks = [(token, token.map[0], token.map[1]) for token in PARSER.parse(text) if token.map]
 
-    def relink(match):
-        targets.append(target(page, match[1]))
-        return os.path.relpath(published(targets[-1]), page.parent)
+    def relink(match: re.Match[str]) -> str:
+        if match["path"] and (path := target(page, match["path"])) in targets:
+            return os.path.relpath(published(path), page.parent)
+        return match[0]
 
-    for i in {i for token in tokens if token.type == "inline" for i in range(*token.map)}:
-        lines[i] = LINK.sub(relink, lines[i])
-    for token in tokens:
+    code = {i for token, first, end in blocks if token.type in ("fence", "code_block") for i in range(first, end)}
+    lines = [line if i in code else CODE_OR_PATH.sub(relink, line) for i, line in enumerate(lines)]
+    for token, first, end in blocks:
         if token.type == "fence":  # the words after the language name the block for a test
-            lines[token.map[0]] = re.sub(r"(```\w+) .*", r"\1", lines[token.map[0]])
+            lines[first] = re.sub(r"(```\w+) .*", r"\1", lines[first])
         elif token.type == "tr_open":  # the generator would show the backslash of a | in code
-            lines[token.map[0]] = re.sub(r"`[^`]*`", lambda code: code[0].replace("\\|", "|"), lines[token.map[0]])
+            lines[first] = re.sub(r"`[^`]*`", lambda span: span[0].replace("\\|", "|"), lines[first])
         elif token.type == "list_item_open":  # the generator requires an indentation of four spaces
-            for i in range(token.map[0] + 1, token.map[1]):
+            for i in range(first + 1, end):
                 lines[i] = " " * (3 - len(token.info + token.markup)) + lines[i]
     # It also requires an empty line before a list, and after an item that has several blocks.
-    starts = {token.map[0] for token in tokens if token.type.endswith("_list_open") and token.level == 0}
-    starts |= {t.map[1] for t in tokens if t.type == "list_item_open" and not all(map(str.strip, lines[slice(*t.map)]))}
+    starts = {first for token, first, _ in blocks if token.type.endswith("_list_open") and token.level == 0}
+    starts |= {end for token, first, end in blocks if token.type == "list_item_open" and not all(map(str.strip, lines[first:end]))}
     return "\n".join("\n" + line if i in starts else line for i, line in enumerate(lines)), targets
 
 
-def copy_pages(out):
+def copy_pages(out: Path) -> list[str]:
     """Writes the pages and the files that they link to, and returns the broken links."""
     queue, problems = [ROOT / "README.md", *sorted(DOCS.rglob("*.md"))], []
     for path in queue:
@@ -82,7 +91,7 @@ def copy_pages(out):
     return problems
 
 
-def navigation():
+def navigation() -> tuple[list[Entry], list[Path]]:
     """Returns a section for each heading of docs/README.md, and the pages that are in none.
 
     A page is in the first section that links to it. Other pages are below the index of their directory, DIR/README.md or DIR.md.
@@ -91,25 +100,25 @@ def navigation():
     listed = {page for _, text in sections for page in linked(INDEX, text)}
     left = set(DOCS.rglob("*.md")) - {INDEX}
 
-    def entry(page):
+    def entry(page: Path) -> Entry:
         left.remove(page)
         text = page.read_text("utf-8")
         directory = page.parent if page.name == "README.md" else page.with_suffix("")
         below = [entry(other) for other in linked(page, text) if other in left and other not in listed and other.parent == directory]
-        return {re.search(r"^# (.+)", text, re.MULTILINE)[1]: [name(page), *below]} if below else name(page)
+        return {re.findall(r"^# (.+)", text, re.MULTILINE)[0]: [name(page), *below]} if below else name(page)
 
-    nav = [{"Overview": "README.md"}, {"Contents": name(INDEX)}]
+    nav: list[Entry] = [{"Overview": "README.md"}, {"Contents": name(INDEX)}]
     for title, text in sections:
         if entries := [entry(page) for page in linked(INDEX, text) if page in left]:
             nav.append({title: entries})
     return nav, sorted(left)
 
 
-def name(path):
+def name(path: Path) -> str:
     return os.path.relpath(path, ROOT)
 
 
-def main(out):
+def main(out: Path) -> None:
     problems = copy_pages(out / "pages")
     nav, unlisted = navigation()
     problems += [f"{name(page)}: neither docs/README.md nor the index of its directory links to this page" for page in unlisted]

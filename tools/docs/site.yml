@@ -19,7 +19,7 @@ markdown_extensions:
   - sane_lists
   - toc:
       permalink: true
-      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}} # the same anchors as on GitHub
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}} # as on GitHub, except for repeated headings
   - pymdownx.highlight
   - pymdownx.superfences:
       custom_fences:
