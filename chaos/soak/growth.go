@@ -16,14 +16,17 @@ type resource struct {
 // Some things vary by more than the slack within bounds that a server sets. They are deducted as far as they are in use, and only up to
 // those bounds, so that a leak of connections or of memtables still counts.
 const (
-	// A link has one to four connections, depending on its round trip and backlog. A server has a link to and from each of two peers.
-	maxLinkConnections = 4 * 2 * 2
+	// stores is the region's own and its replica of the group.
+	stores = 2
+	// A link has one to four connections, depending on its round trip and backlog. Each store has a link to and from each of three peers,
+	// and the replica a Raft connection to and from each of six others.
+	maxLinkConnections = stores*4*2*3 + 2*6
 	// goroutinesPerConnection is the average of a dialed and an accepted extra connection, each with a substream of three classes.
 	goroutinesPerConnection = 17
-	// maxDatabaseBytes is the size of Pebble's cache in region/store, which includes the memtables. They start small and double.
-	maxDatabaseBytes = 64 << 20
+	// maxDatabaseBytes is the size of Pebble's caches in region/store, which include the memtables. They start small and double.
+	maxDatabaseBytes = stores * 64 << 20
 	// maxTailBytes is how much of the newest log entries region/schedule has a node keep.
-	maxTailBytes = 64 << 20
+	maxTailBytes = stores * 64 << 20
 	// heapHeadroom is the factor by which the heap grows between two collections.
 	heapHeadroom = 2
 )

@@ -85,17 +85,20 @@ func (r *region) backups() string { return r.world.path("backups-" + r.Name) }
 
 // awaitBackup waits until the scheduled backups contain everything that has been written so far.
 func (r *region) awaitBackup(ctx context.Context, _ int) error {
-	var want uint64
+	var want, wantOfGroup uint64
 	return wait.Poll(ctx, wait.NoTimeout, time.Second, func() error {
 		list, err := pb.NewBackupServiceClient(r.admin).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
 		if err := expect(len(list.GetSchedules()), 1, err); err != nil {
 			return err
 		}
 		if want == 0 {
-			want = list.GetRevision()
+			want, wantOfGroup = list.GetRevision(), list.GetGroupRevision()
 		}
 		if s := list.GetSchedules()[0]; s.GetRevision() < want || len(s.GetProblems()) > 0 {
 			return fmt.Errorf("the backups have revision %d of %d; problems: %q", s.GetRevision(), want, s.GetProblems())
+		}
+		if got := list.GetSchedules()[0].GetGroup().GetRevision(); got < wantOfGroup {
+			return fmt.Errorf("the backups of the group have revision %d of %d", got, wantOfGroup)
 		}
 		return nil
 	})

@@ -37,6 +37,7 @@ type user struct {
 	*client.Client
 	region        *region
 	tenant, token string
+	namespace     string // of its native clients; empty for default
 	etcd          *clientv3.Client
 	node          atomic.Uint32 // selects the node for HTTP requests, and advances when one fails
 	// The connections to each node, to read its own copy.
@@ -109,19 +110,25 @@ func (r *region) newUser(ctx context.Context, tenant, name string) (*user, error
 		}
 	}
 	// The users start at different nodes, so that faults hit some of them.
-	first := (len(r.users) + 1) % len(r.GRPC)
+	return u, u.connectAll(len(r.users) + 1)
+}
+
+// connectAll creates the user's clients. Those for the whole region start at the node first.
+func (u *user) connectAll(first int) (err error) {
+	r := u.region
+	first %= len(r.GRPC)
 	u.node.Store(uint32(first))
 	if u.Client, u.etcd, err = u.connect(slices.Concat(r.GRPC[first:], r.GRPC[:first]), r.Etcd); err != nil {
-		return nil, err
+		return err
 	}
 	for i := range r.GRPC {
 		native, etcd, err := u.connect(r.GRPC[i:i+1], r.Etcd[i:i+1])
 		if err != nil {
-			return nil, err
+			return err
 		}
 		u.nodes, u.etcdNodes = append(u.nodes, native), append(u.etcdNodes, etcd)
 	}
-	return u, nil
+	return nil
 }
 
 // bearer sends a token with each gRPC call.
@@ -135,7 +142,9 @@ func (bearer) RequireTransportSecurity() bool { return true }
 
 func (u *user) connect(servers, etcdServers []string) (*client.Client, *clientv3.Client, error) {
 	w := u.region.world
-	native, err := client.New(client.Config{Servers: servers, TLS: w.trust, Token: client.StaticToken(u.token), Tenant: u.tenant, Timeout: patience})
+	native, err := client.New(client.Config{
+		Servers: servers, TLS: w.trust, Token: client.StaticToken(u.token), Tenant: u.tenant, Namespace: u.namespace, Timeout: patience,
+	})
 	if err != nil {
 		return nil, nil, err
 	}

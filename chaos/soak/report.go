@@ -82,9 +82,9 @@ func (r *report) summarize(probes []*probe, ledgers []*ledger) {
 }
 
 func (r *report) printFeatures(out io.Writer) {
-	text := fmt.Sprintf("\n%-28s %9s %10s %15s\n", "FEATURE", "REQUESTS", "SUCCEEDED", "LONGEST OUTAGE")
+	text := fmt.Sprintf("\n%-34s %9s %10s %15s\n", "FEATURE", "REQUESTS", "SUCCEEDED", "LONGEST OUTAGE")
 	row := func(name string, c counts) {
-		text += fmt.Sprintf("%-28s %9d %9.2f%% %13.1f s\n", name, c.Requests, c.Percent, c.LongestOutageSeconds)
+		text += fmt.Sprintf("%-34s %9d %9.2f%% %13.1f s\n", name, c.Requests, c.Percent, c.LongestOutageSeconds)
 	}
 	for _, name := range slices.SortedFunc(maps.Keys(r.Features), func(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) }) {
 		row(name, r.Features[name])

@@ -127,8 +127,8 @@ func (r *run) soak(ctx context.Context) error {
 		return fmt.Errorf("start the regions: %w", err)
 	}
 	if err := errors.Join(
-		r.addLedgers(ctx), r.addMoves(ctx), r.addStoreProbes(ctx), r.addRegistryProbes(ctx), r.addOperationProbes(ctx),
-		r.addTraffic(ctx), r.addMesh(ctx), r.addAgent(),
+		r.addLedgers(ctx), r.addSurvival(ctx), r.addMoves(ctx), r.addStoreProbes(ctx), r.addRegistryProbes(ctx),
+		r.addOperationProbes(ctx), r.addTraffic(ctx), r.addMesh(ctx), r.addAgent(),
 	); err != nil {
 		return fmt.Errorf("set up the features: %w", err)
 	}

@@ -66,15 +66,15 @@ func TestGrowths(t *testing.T) {
 		{"heap", "heap_bytes", func(i int64) usage { return usage{Heap: (60 + 3*i) << 20} }},
 		{"extra connections", "", func(i int64) usage { return usage{Goroutines: 800 + i/2*17, Connections: 4 + i/2} }},
 		{"goroutines beside extra connections", "goroutines", func(i int64) usage { return usage{Goroutines: 800 + i/2*17 + 10*i, Connections: 4 + i/2} }},
-		{"connections beyond the bound", "goroutines", func(i int64) usage { return usage{Goroutines: 800 + i*17, Connections: 12 + i} }},
+		{"connections beyond the bound", "goroutines", func(i int64) usage { return usage{Goroutines: 800 + i*17, Connections: 56 + i} }},
 		{"the database fills its cache", "", func(i int64) usage {
 			database := min(3*i, 64) << 20
 			return usage{Heap: 50<<20 + database, Database: database, Resident: 110<<20 + 2*database}
 		}},
 		{"heap beside the database", "heap_bytes", func(i int64) usage { return usage{Heap: (50 + 5*i) << 20, Database: 2 * i << 20} }},
-		{"the database beyond its cache", "heap_bytes", func(i int64) usage { return usage{Heap: (100 + 4*i) << 20, Database: (50 + 4*i) << 20} }},
+		{"the database beyond its cache", "heap_bytes", func(i int64) usage { return usage{Heap: (164 + 4*i) << 20, Database: (114 + 4*i) << 20} }},
 		{"the tail fills", "", func(i int64) usage { return usage{Heap: (50 + 2*i) << 20, Tail: 2 * i << 20} }},
-		{"entries beyond the tail", "heap_bytes", func(i int64) usage { return usage{Heap: (100 + 4*i) << 20, Tail: (50 + 4*i) << 20} }},
+		{"entries beyond the tail", "heap_bytes", func(i int64) usage { return usage{Heap: (164 + 4*i) << 20, Tail: (114 + 4*i) << 20} }},
 		{"memory outside the heap", "resident_bytes", func(i int64) usage { return usage{Heap: 60 << 20, Resident: (50 + 10*i) << 20} }},
 	} {
 		got := ""

@@ -28,10 +28,10 @@ func (r *run) addLedgers(ctx context.Context) error {
 		everywhere := u.everywhere()
 		r.addLedger("config", u, configStore(u, "default", u.region.Name+"/own/", everywhere))
 		r.addLedger("forwarded writes", u, configStore(u, "default", u.region.next().Name+"/forwarded/", everywhere))
-		r.addLedger("keys", u, keyStore(u))
+		r.addLedger("keys", u, keyStore(u, "native/", []*user{u}))
 		r.addLedger("etcd keys", u, etcdStore(u))
 		r.addLedger("Consul keys", u, consulStore(u))
-		r.addLedger("secrets", u, secretStore(u))
+		r.addLedger("secrets", u, secretStore(u, u.region.Name+"/copied/", []*user{u, u.in(u.region.next())}, u.region.next().Name))
 		r.addLedger("Vault API", u, vaultStore(u))
 		r.addLedger("instances", u, instanceStore(u, everywhere))
 		hooks, err := r.webhookStore(ctx, u)
@@ -87,10 +87,9 @@ func configStore(u *user, namespace, prefix string, readers []*user) store {
 	}
 }
 
-func keyStore(u *user) store {
-	const prefix = "native/"
+func keyStore(u *user, prefix string, readers []*user) store {
 	return store{
-		readers: []*user{u},
+		readers: readers,
 		put: func(ctx context.Context, key, value string) error {
 			_, err := u.PutKey(ctx, prefix+key, []byte(value))
 			return err
@@ -99,15 +98,19 @@ func keyStore(u *user) store {
 			_, err := u.DeleteKey(ctx, prefix+key)
 			return err
 		},
-		read: func(ctx context.Context, _ *user, node int, _ []string) (map[string]string, error) {
+		read: func(ctx context.Context, reader *user, node int, _ []string) (map[string]string, error) {
 			found := map[string]string{}
-			for kv, err := range u.nodes[node].ListKeys(ctx, prefix) {
-				if err != nil {
-					return nil, err
+			keys := &pb.KeyRange{Key: []byte(prefix), Prefix: true}
+			request := &pb.ListKeysRequest{Tenant: u.tenant, Namespace: u.namespace, Range: keys, Read: localRead}
+			for {
+				page, err := pb.NewKVServiceClient(reader.nodes[node]).ListKeys(ctx, request)
+				for _, kv := range page.GetKvs() {
+					found[strings.TrimPrefix(string(kv.GetKey()), prefix)] = string(kv.GetValue())
 				}
-				found[strings.TrimPrefix(string(kv.GetKey()), prefix)] = string(kv.GetValue())
+				if request.PageToken = page.GetNextPageToken(); request.PageToken == "" {
+					return found, err
+				}
 			}
-			return found, nil
 		},
 	}
 }
@@ -190,25 +193,26 @@ func readEach(keys []string, get func(key string) (string, error)) (map[string]s
 	return found, reads.Wait()
 }
 
-// secretStore writes secrets that have a copy in the next region.
-func secretStore(u *user) store {
-	prefix, peer := u.region.Name+"/copied/", u.region.next()
+// secretStore writes secrets that have copies in the named regions.
+func secretStore(u *user, prefix string, readers []*user, copies ...string) store {
 	return store{
-		readers: []*user{u, u.in(peer)},
+		readers: readers,
 		put: func(ctx context.Context, key, value string) error {
 			_, err := pb.NewSecretServiceClient(u).PutSecret(ctx, &pb.PutSecretRequest{
-				Tenant: u.tenant, Name: prefix + key, Value: &pb.SecretValue{Fields: map[string]string{"value": value}},
-				Settings: &pb.SecretSettings{Regions: []string{peer.Name}, MaxVersions: 2}, Update: []string{"regions", "max_versions"},
+				Tenant: u.tenant, Namespace: u.namespace, Name: prefix + key, Value: &pb.SecretValue{Fields: map[string]string{"value": value}},
+				Settings: &pb.SecretSettings{Regions: copies, MaxVersions: 2}, Update: []string{"regions", "max_versions"},
 			})
 			return err
 		},
 		remove: func(ctx context.Context, key string) error {
-			_, err := pb.NewResourceServiceClient(u).DeleteResource(ctx, &pb.DeleteResourceRequest{Kind: "secret", Tenant: u.tenant, Name: prefix + key})
+			request := &pb.DeleteResourceRequest{Kind: "secret", Tenant: u.tenant, Namespace: u.namespace, Name: prefix + key}
+			_, err := pb.NewResourceServiceClient(u).DeleteResource(ctx, request)
 			return unlessMissing(err)
 		},
 		read: func(ctx context.Context, reader *user, node int, keys []string) (map[string]string, error) {
 			return readEach(keys, func(key string) (string, error) {
-				got, err := pb.NewSecretServiceClient(reader.nodes[node]).RevealSecret(ctx, &pb.RevealSecretRequest{Tenant: u.tenant, Name: prefix + key, Read: localRead})
+				request := &pb.RevealSecretRequest{Tenant: u.tenant, Namespace: u.namespace, Name: prefix + key, Read: localRead}
+				got, err := pb.NewSecretServiceClient(reader.nodes[node]).RevealSecret(ctx, request)
 				return got.GetValue().GetFields()["value"], unlessMissing(err)
 			})
 		},

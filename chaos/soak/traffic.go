@@ -39,8 +39,12 @@ var trafficDocuments = []string{
 	"{kind: transform, name: canary, target: {kind: route, name: canary}, response: {headers: {set: {x-version: '0'}}}}",
 }
 
-// proxyToken creates a token with a binding, and writes it to the file ID.token.
-func (r *region) proxyToken(ctx context.Context, id, grant string) error {
+// proxyToken creates a token, and writes it to the file ID.token. It has the roles, unless the proxy's flags name a service.
+func (r *region) proxyToken(ctx context.Context, id, roles string, flags []string) error {
+	grant := "roles: [" + roles + "]"
+	if i := slices.Index(flags, "--service"); i >= 0 {
+		grant = "namespaces: [default], services: [" + flags[i+1] + "]"
+	}
 	token, err := pb.NewRBACServiceClient(r.admin).CreateToken(ctx, &pb.CreateTokenRequest{Tenant: tenantNames[0], Name: id})
 	if err != nil {
 		return err
@@ -49,14 +53,10 @@ func (r *region) proxyToken(ctx context.Context, id, grant string) error {
 	return errors.Join(r.world.write(id+".token", token.GetSecret()), apply(ctx, r.admin, binding))
 }
 
-// startEnvoy starts Envoy with a generated bootstrap and a token of its own, which has the role proxy unless the flags name a service.
+// startEnvoy starts Envoy with a generated bootstrap and a token of its own.
 func (r *region) startEnvoy(ctx context.Context, id string, steady bool, flags ...string) error {
 	w := r.world
-	grant := "roles: [proxy]"
-	if i := slices.Index(flags, "--service"); i >= 0 {
-		grant = "namespaces: [default], services: [" + flags[i+1] + "]"
-	}
-	if err := r.proxyToken(ctx, id, grant); err != nil {
+	if err := r.proxyToken(ctx, id, "proxy", flags); err != nil {
 		return err
 	}
 	path := w.path(id + ".yaml")
@@ -76,7 +76,7 @@ func (r *region) startEnvoy(ctx context.Context, id string, steady bool, flags .
 func (r *region) startBuiltin(ctx context.Context, id string, steady bool, flags ...string) error {
 	w := r.world
 	admin, err := freeAddresses(1)
-	if err := errors.Join(err, r.proxyToken(ctx, id, "roles: [proxy, authenticator]")); err != nil {
+	if err := errors.Join(err, r.proxyToken(ctx, id, "proxy, authenticator", flags)); err != nil {
 		return err
 	}
 	args := []string{w.binary, "proxy", "run", id, "--engine", "builtin", "--admin", admin[0], "--data-dir", w.path(id)}
@@ -243,54 +243,6 @@ func (r *run) addProxyless(ctx context.Context) error {
 	r.onClose(func() { _ = conn.Close() })
 	r.add("proxyless gRPC", "dc2", 200*time.Millisecond, func(ctx context.Context, _ int) error {
 		return conn.Invoke(ctx, "/demo.Echo/Who", &[]byte{}, new([]byte), grpc.ForceCodec(raw.Codec{}))
-	})
-	return nil
-}
-
-// addMesh starts the sidecars of front and db in dc1, and that of stock in dc2 behind a mesh gateway. All require mutual TLS.
-func (r *run) addMesh(ctx context.Context) error {
-	dc1, dc2 := r.regions[0], r.regions[1]
-	a, err := freeAddresses(4)
-	if err != nil {
-		return err
-	}
-	app, err := r.serve(ctx, func(w http.ResponseWriter, request *http.Request) {
-		w.Header().Set("X-Caller", request.Header.Get("X-Forwarded-Client-Cert"))
-	})
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(
-		apply(ctx, dc1.admin,
-			instanceDocument("db", "db-1", app, "sidecar_port: "+portOf(a[0])),
-			"{kind: mesh, name: db, target: {kind: service, name: db}, mtls: strict, default_action: deny}",
-			"{kind: mesh, name: stock, target: {kind: service, name: stock}, mtls: strict, default_action: deny}",
-			"{kind: intention, name: front-stock, source: front, destination: stock, action: allow}"),
-		apply(ctx, dc2.admin,
-			instanceDocument("stock", "stock-1", app, "sidecar_port: "+portOf(a[1])),
-			instanceDocument("supercluster-mesh-gateway", "mesh-gateway", a[2], "checks: [{type: tcp}]")),
-		dc1.startEnvoy(ctx, "db-1", true, "--service", "db", "--instance", "db-1"),
-		dc2.startEnvoy(ctx, "stock-1", false, "--service", "stock", "--instance", "stock-1"),
-		dc2.startEnvoy(ctx, "mesh-gateway", false, "--mesh-gateway", "--listen", a[2]),
-		dc1.startEnvoy(ctx, "front-1", true, "--service", "front", "--listen", a[3]),
-	); err != nil {
-		return err
-	}
-	front := "http://" + a[3]
-	r.add("mutual TLS across regions", "dc1 to dc2", 200*time.Millisecond, func(ctx context.Context, _ int) error {
-		got, err := r.get(ctx, front, "stock", "/")
-		return expect(strings.HasSuffix(got.header.Get("X-Caller"), "/service/front"), true, got.is(err, http.StatusOK))
-	})
-	r.add("intentions", "dc1", 3*time.Second, func(ctx context.Context, n int) error {
-		action, status := []string{"allow", "deny"}[n%2], []int{http.StatusOK, http.StatusForbidden}[n%2]
-		if err := apply(ctx, dc1.admin, "{kind: intention, name: front-db, source: front, destination: db, action: "+action+"}"); err != nil {
-			return err
-		}
-		return wait.Poll(ctx, wait.NoTimeout, pollEvery, func() error { return r.wants(status, front, "db", "/")(ctx, n) })
-	})
-	r.add("service graph", "dc1", 3*time.Second, func(ctx context.Context, _ int) error {
-		graph, err := pb.NewGraphServiceClient(dc1.admin).GetServiceGraph(ctx, &pb.GetServiceGraphRequest{})
-		return expect(len(graph.GetEdges()) > 0, true, err)
 	})
 	return nil
 }

@@ -158,14 +158,15 @@ func (w *world) makeMembers(ctx context.Context) error {
 func (w *world) configure(p *procs.Place) {
 	p.TLS, p.Vault = w.operator, true
 	p.Settings = map[string]any{
-		"tls":       map[string]string{"cert": w.path("node.pem"), "key": w.path("node.key"), "client-ca": w.path("ca.pem")},
-		"operators": []string{"ops", "ops@dc1", "ops@dc2", "ops@dc3"},
-		"proxies":   []string{"edge=default"},
-		"secrets":   map[string]string{"key": w.path(p.Name + ".key")},
-		"mesh":      map[string]string{"leaf-ttl": "4m"}, // so that certificates are renewed during a run
-		"dns":       map[string]bool{"consul": true},
-		"otlp":      map[string]string{"endpoint": "http://" + w.traces.address, "sample": "0.1"},
-		"log":       map[string]string{"level": "info"},
+		"tls":        map[string]string{"cert": w.path("node.pem"), "key": w.path("node.key"), "client-ca": w.path("ca.pem")},
+		"operators":  []string{"ops", "ops@dc1", "ops@dc2", "ops@dc3"},
+		"proxies":    []string{"edge=default"},
+		"secrets":    map[string]string{"key": w.path(p.Name + ".key")},
+		"mesh":       map[string]string{"leaf-ttl": "4m"}, // so that certificates are renewed during a run
+		"dns":        map[string]bool{"consul": true},
+		"otlp":       map[string]string{"endpoint": "http://" + w.traces.address, "sample": "0.1"},
+		"federation": map[string]bool{"host-group": true},
+		"log":        map[string]string{"level": "info"},
 	}
 }
 
