@@ -109,7 +109,10 @@ func TestUnit_UpgradeAfterAMoveToAPortInUse(t *testing.T) {
 				r.upgrade(old, "error: "+notReloaded)
 				r.exits(old, 0)
 			} else {
-				r.must(os.RemoveAll(r.path("data")))
+				// The old process writes a missing copy again, unless a file has taken the place of the directory.
+				wait.For(t, patience, "the loss of the copy", func() bool {
+					return os.RemoveAll(r.path("data")) == nil && os.WriteFile(r.path("data"), nil, 0o600) == nil
+				})
 				r.upgrade(old, "has failed to start")
 				if len(r.heard("MAINPID=")) > 0 {
 					t.Error("a process without a listener has claimed the unit")
