@@ -3,12 +3,16 @@
 package federation
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/region/state"
 )
 
 // TestRestored_ChannelUnknown: the only region that has a channel which is younger than the copy is not reached while its home heals.
@@ -62,4 +66,63 @@ func TestRestored_ChannelUnknown(t *testing.T) {
 		})
 		w.verify()
 	})
+}
+
+// ownChannels describes the channels of a region, without their generations.
+func (s *site) ownChannels() (all []string) {
+	docs, err := state.Channels(s.store.pin())
+	if err != nil {
+		s.w.t.Fatal(err)
+	}
+	for _, c := range docs {
+		all = append(all, fmt.Sprint(c.ID, c.Name, c.Class.Name(), c.Selector))
+	}
+	return slices.Sorted(slices.Values(all))
+}
+
+// Channels that an operator creates before the first peer take the IDs that a region without data gives to its first channels.
+func TestRestored_ChannelsFromBeforeTheFirstPeer(t *testing.T) {
+	for _, created := range []string{
+		"config/all", "config/mine", "services/mine config/all", "config/mine config/more", "endpoints/all services/all config/all",
+	} {
+		t.Run(strings.ReplaceAll(created, "/", "-"), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				w := newWorld(t, 40*time.Millisecond)
+				defer w.close()
+				a, b := w.region("alpha"), w.region("beta")
+				a.reachCurrentLevel()
+				b.reachCurrentLevel()
+				for channel := range strings.FieldsSeq(created) {
+					class, name, _ := strings.Cut(channel, "/")
+					doc := &pb.Channel{Name: name, Class: class, Selector: []*pb.Term{{Name: "app/"}}}
+					_, err := a.fed().Admin().SetChannel(t.Context(), doc, record.Writer{})
+					a.succeeds(err)
+				}
+				w.mesh(a, b)
+				a.federate(a)
+				b.federate(a)
+				a.put(config("app/1"), "old")
+				w.until(15*time.Second, "beta has it", func() bool { return b.has(a, config("app/1"), "old") })
+				a.settles()
+				before := a.ownChannels()
+
+				a.startsEmpty()
+				a.knows(b)
+				w.until(15*time.Second, "it has its first channels", func() bool { return len(a.ownChannels()) == 4 })
+				w.isolate(a, false)
+				w.until(time.Minute, "it healed", func() bool { return a.status().GetHealing() != nil })
+				if got := a.ownChannels(); !slices.Equal(got, before) {
+					t.Errorf("the channels are %q, and were %q", got, before)
+				}
+				w.converge(time.Minute)
+				a.put(config("private/1"), "new")
+				a.put(config("app/2"), "new")
+				w.until(20*time.Second, "beta follows", func() bool { return b.has(a, config("app/2"), "new") })
+				if _, found := b.of(a, config("private/1")); found || len(a.config()) != 3 {
+					t.Errorf("beta has what no channel selects (%t), or alpha has lost a record: %v", found, a.config())
+				}
+				w.verify()
+			})
+		})
+	}
 }

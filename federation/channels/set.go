@@ -67,7 +67,7 @@ func (cs *Set) MakeFirst(ctx context.Context) error {
 		if have[c] || c.Places() && cs.here.Identity.Group != nil { // see FollowTenants
 			continue
 		}
-		doc := record.Channel{Name: "all", Class: c, Projection: record.ProjectionFull}
+		doc := record.Channel{Name: record.FirstChannel, Class: c, Projection: record.ProjectionFull}
 		if _, err := cs.here.Propose(ctx, record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: doc}}); err != nil && !fault.Is(err, fault.Exists) {
 			return err
 		}

@@ -37,10 +37,7 @@ func (f *Healer) ownDocument(channel uint32, encoded []byte) *record.Channel {
 // documents writes back the documents that are newer at peers than here, and returns the channels to
 // recover. A channel that cannot be created again blocks the healing, but its records are recovered.
 func (h *healing) documents(ctx context.Context, found map[uint32][]source) (all []record.Channel, err error) {
-	if err := h.f.here.Read(func(r state.Reader) (err error) {
-		all, err = state.Channels(r)
-		return err
-	}); err != nil {
+	if all, err = h.replaceFirstChannels(ctx, found); err != nil {
 		return nil, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(found)) {
@@ -48,6 +45,10 @@ func (h *healing) documents(ctx context.Context, found map[uint32][]source) (all
 		switch {
 		case doc == nil && at < 0:
 			h.lostChannel(id, "no reachable peer has a document for this channel that is signed by this region")
+		case doc != nil && at >= 0 && (all[at].Class != doc.Class || all[at].YieldsTo(doc)):
+			h.lostChannel(id, fmt.Sprintf("it is %s of class %s here, but %s of class %s in the peers",
+				all[at].Name, all[at].Class.Name(), doc.Name, doc.Class.Name()))
+			all = slices.Delete(all, at, at+1)
 		case doc == nil || at >= 0 && all[at].Generation >= doc.Generation:
 		case at < 0:
 			if all = append(all, *doc); h.bringBackDocument(ctx, doc) {
@@ -59,6 +60,21 @@ func (h *healing) documents(ctx context.Context, found map[uint32][]source) (all
 		}
 	}
 	return all, nil
+}
+
+// replaceFirstChannels writes back the documents whose IDs this region has since given to its first channels, and returns all channels.
+func (h *healing) replaceFirstChannels(ctx context.Context, found map[uint32][]source) (all []record.Channel, err error) {
+	read := func(r state.Reader) (err error) {
+		all, err = state.Channels(r)
+		return err
+	}
+	err = h.f.here.Read(read)
+	for i := 0; err == nil && i < len(all); i++ {
+		if doc := newestDocument(found[all[i].ID]); doc != nil && all[i].YieldsTo(doc) && h.bringBackDocument(ctx, doc) {
+			err = h.f.here.Read(read) // another channel may have changed its class
+		}
+	}
+	return all, err
 }
 
 // bringBackDocument writes a document, and reports whether that succeeded.

@@ -68,6 +68,9 @@ func (l *loss) merge(r state.Reader, item record.FeedItem) (m merged, err error)
 	if m.key, err = record.DecodeFeedKey(item.Key); err != nil || l.overtaken(&m.key) {
 		return m, err
 	}
+	if m.key.Kind.Row().Class == record.ClassControl { // sent under this ID before the fence; see record.Channel.YieldsTo
+		return m, nil
+	}
 	if l.spaces == nil {
 		l.spaces, err = readSpaces(r)
 	}

@@ -72,6 +72,21 @@ func (c *Channel) MayHave(region [16]byte) bool {
 	return len(c.Audience) == 0
 }
 
+// FirstChannel is the name of the channels that a region creates by itself, one of each class.
+const FirstChannel = "all"
+
+// Unedited reports whether a channel is as a region creates it by itself, with all records for all peers.
+func (c *Channel) Unedited() bool {
+	return c.Name == FirstChannel && c.Projection == ProjectionFull && len(c.Selector) == 0 && len(c.Audience) == 0
+}
+
+// YieldsTo reports whether a healing region must replace this channel with the document that a peer has under the same ID, although
+// that is no later version of it. A region without data numbers its first channels by class, while the lost ones may have been
+// created by an operator, in any order.
+func (c *Channel) YieldsTo(doc *Channel) bool {
+	return c.Unedited() && doc.Generation >= c.Generation && (doc.Class != c.Class || doc.Generation == c.Generation && !doc.Unedited())
+}
+
 func appendChannel(dst []byte, c *Channel) []byte {
 	dst = binary.AppendUvarint(append(dst, feedFormat), uint64(c.ID))
 	dst = appendString(dst, c.Name)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"slices"
 
 	"supercluster/region/record"
@@ -12,10 +13,14 @@ import (
 func (m *machine) restoreChannel(f *federation, op *record.Op, r *record.Result) error {
 	doc := op.SetChannel.Channel
 	at := slices.IndexFunc(f.channels, func(c ownChannel) bool { return c.doc.ID == doc.ID })
-	if !canRestoreChannel(f, at, &doc, r) {
+	switch {
+	case at >= 0 && m.head.Level >= record.LevelSurvival && f.row.Fence == record.FenceHealing && f.channels[at].doc.YieldsTo(&doc):
+		if ok, err := m.vacateChannel(f, at, &doc, r); !ok {
+			return err
+		}
+	case !canRestoreChannel(f, at, &doc, r):
 		return nil
-	}
-	if at < 0 {
+	case at < 0:
 		at = len(f.channels)
 		f.row.NextChannel, f.dirty = max(f.row.NextChannel, doc.ID+1), true
 		f.channels = append(f.channels, ownChannel{state: record.FeedState{
@@ -30,6 +35,60 @@ func (m *machine) restoreChannel(f *federation, op *record.Op, r *record.Result)
 		return err
 	}
 	return m.noteChannel(op, &doc)
+}
+
+// maxVacated bounds the records of a channel that one operation empties.
+const maxVacated = 4096
+
+// vacateChannel empties the channel at an index for a document to which it yields. If the region has created another channel for
+// the document's class, that one takes the class that is given up, so that no channel is left to export what the document omits.
+func (m *machine) vacateChannel(f *federation, at int, doc *record.Channel, r *record.Result) (ok bool, err error) {
+	c := &f.channels[at]
+	vacated := []*ownChannel{c}
+	for i := range f.channels {
+		switch other := &f.channels[i]; {
+		case i == at || other.doc.Class != doc.Class:
+		case other.doc.Unedited() && other.state.Step > 0 && c.doc.Class != doc.Class: // a restored document has step 0
+			vacated = append(vacated, other)
+		case other.doc.Name == doc.Name:
+			refuse(r, record.StatusExists, "another channel of that class is called %q here", doc.Name)
+			return false, nil
+		}
+	}
+	if slices.ContainsFunc(vacated, func(c *ownChannel) bool { return c.state.Records > maxVacated }) {
+		refuse(r, record.StatusTooLarge, "channel %d is another one here, and has more than %d records", doc.ID, maxVacated)
+		return false, nil
+	}
+	if !validChannel(doc, f, r) {
+		return false, nil
+	}
+	for _, other := range vacated[1:] {
+		other.doc.Class = c.doc.Class
+		other.startBackfill()
+	}
+	for _, c := range vacated {
+		if err := m.emptyChannel(c); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// emptyChannel removes all records from a channel without a feed record. Only a fenced region may do that, because peers then
+// take a snapshot of its next incarnation.
+func (m *machine) emptyChannel(c *ownChannel) error {
+	from := record.AppendExportedKey(nil, c.doc.ID, nil)
+	c.state.Digest, c.state.Records, c.state.Revision = record.Digest{}, 0, 0
+	for to := record.PrefixSuccessor(bytes.Clone(from)); ; {
+		key, _, found, err := m.kv.First(from, to)
+		if err != nil || !found {
+			return err
+		}
+		from = bytes.Clone(key)
+		if err := m.kv.Delete(from); err != nil {
+			return err
+		}
+	}
 }
 
 // canRestoreChannel checks a document from a peer against the region's channels. at is the index of the channel, or

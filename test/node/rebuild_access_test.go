@@ -36,7 +36,9 @@ func (s sharingSite) rebuild(from sharingSite) {
 	invitation := filepath.Join(s.t.TempDir(), "invitation")
 	from.run("region peer invite --out " + invitation)
 	s.run("region peer accept " + invitation)
-	s.until("<nil>", func() string { _, err := s.try("federation verify"); return fmt.Sprint(err) })
+	for _, site := range []sharingSite{s, from} {
+		site.until("<nil>", func() string { _, err := site.try("federation verify"); return fmt.Sprint(err) })
+	}
 }
 
 func TestSharedAccess_RebuiltAfterATakeover(t *testing.T) {
