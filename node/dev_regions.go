@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,21 +115,26 @@ func (d *devRegions) run(ctx context.Context, admin net.Listener, ready func()) 
 		g.Go(func() error { return d.start(starting, ctx, r, cancel) })
 	}
 	if err := g.Wait(); err != nil {
-		return err
+		return cmp.Or(failureOf(ctx), err)
 	}
 	if err := d.federate(ctx); err != nil {
-		return err
+		return cmp.Or(failureOf(ctx), err)
 	}
 	ready()
 	select {
 	case <-ctx.Done():
-		if cause := context.Cause(ctx); !fault.Is(cause, fault.Canceled) && cause != context.Canceled {
-			return cause
-		}
-		return nil
+		return failureOf(ctx)
 	case err := <-served:
 		return err
 	}
+}
+
+// failureOf returns the error of the region that has ended ctx. It is nil if ctx is live or was interrupted.
+func failureOf(ctx context.Context) error {
+	if cause := context.Cause(ctx); !fault.Is(cause, fault.Canceled) && cause != context.Canceled {
+		return cause
+	}
+	return nil
 }
 
 // start starts a region and waits until it serves. life bounds the region, ctx the start.

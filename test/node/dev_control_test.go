@@ -4,14 +4,18 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/need"
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testcli"
 	"supercluster/internal/testutil/testdev"
+	"supercluster/node"
 )
 
 // TestDevControl_Errors: what a control refuses has the same kind, and so the same exit code, in the command.
@@ -36,5 +40,26 @@ func TestDevControl_Errors(t *testing.T) {
 		if got != want || !strings.Contains(out.String(), c.text) {
 			t.Errorf("%s: exit %d with %q, want %d with %q", line, got, out.String(), want, c.text)
 		}
+	}
+}
+
+func TestDev_NamesThePortThatARegionCannotOpen(t *testing.T) {
+	offset, err := procs.FreeDevOffset(3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	taken, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 8512+offset))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	dev, err := node.NewDev(node.DevOptions{PortOffset: offset, Federated: true, Regions: 3, Logs: io.Discard})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dev.Close()
+	err = dev.Run(within(t, time.Minute), func() { t.Error("the regions are ready") })
+	if got := fmt.Sprint(err); !strings.Contains(got, "region dc2") || !strings.Contains(got, taken.Addr().String()) {
+		t.Errorf("got %q, want the region and the address", got)
 	}
 }
