@@ -133,14 +133,14 @@ func encodings(value string) []string {
 func TestCanary_SecretValuesStayEncrypted(t *testing.T) {
 	need.Server(t)
 	collector, receiver, out := testotlp.Start(t, nil), testreceiver.Start(t), t.TempDir()
-	ports, err := procs.FreePorts(1)
+	port, err := procs.FreeDevPort(3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.URL)
 	t.Setenv("OTEL_LOGS_EXPORTER", "otlp")
 	t.Setenv("OTEL_METRICS_EXPORTER", "otlp")
-	d, _ := startRegions(t, 3, map[string][]string{"log-level": {"debug"}, "audit-reads": {"true"}, "vault": {fmt.Sprint("127.0.0.1:", ports[0])}})
+	d, _ := startRegions(t, 3, map[string][]string{"log-level": {"debug"}, "audit-reads": {"true"}, "vault": {fmt.Sprint("127.0.0.1:", port)}})
 	c := &canaryRun{t: t, regions: d, value: rand.Text(), control: rand.Text()}
 
 	c.cli(0, 0, fmt.Sprintf("{kind: webhook, name: all, url: %q, kinds: [secret], secret: %q}", receiver.URL, testreceiver.Secret), "apply", "-f", "-")

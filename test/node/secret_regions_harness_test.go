@@ -38,11 +38,11 @@ func startSecretSites(t *testing.T, listeners ...string) (dc1, dc2, dc3 secretSi
 	need.Server(t)
 	flags := map[string][]string{}
 	for _, name := range listeners {
-		ports, err := procs.FreePorts(1)
+		port, err := procs.FreeDevPort(3)
 		if err != nil {
 			t.Fatal(err)
 		}
-		flags[name] = []string{fmt.Sprint("127.0.0.1:", ports[0])}
+		flags[name] = []string{fmt.Sprint("127.0.0.1:", port)}
 	}
 	d, _ := startRegions(t, 3, flags)
 	ctx := within(t, 5*time.Minute)

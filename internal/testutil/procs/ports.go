@@ -47,6 +47,20 @@ func FreeDevOffset(regions int) (offset int, err error) {
 	return offset, err
 }
 
+// FreeDevPort claims a port for a flag of `supercluster dev --regions N`, and those to which the other regions shift it.
+func FreeDevPort(regions int) (port int, err error) {
+	for _, n := range rand.Perm(lastPort - firstPort - 10*regions) {
+		var ports []int
+		for region := range regions {
+			ports = append(ports, firstPort+n+10*region)
+		}
+		if err = claims.claim(ports...); err == nil {
+			return ports[0], nil
+		}
+	}
+	return 0, err
+}
+
 // claims are the ports that this process handed out.
 var claims claimed
 
