@@ -3,6 +3,7 @@
 package federation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -84,6 +85,7 @@ func (s *site) ownChannels() (all []string) {
 func TestRestored_ChannelsFromBeforeTheFirstPeer(t *testing.T) {
 	for _, created := range []string{
 		"config/all", "config/mine", "services/mine config/all", "config/mine config/more", "endpoints/all services/all config/all",
+		"services/all services/more config/all",
 	} {
 		t.Run(strings.ReplaceAll(created, "/", "-"), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -95,6 +97,9 @@ func TestRestored_ChannelsFromBeforeTheFirstPeer(t *testing.T) {
 				for channel := range strings.FieldsSeq(created) {
 					class, name, _ := strings.Cut(channel, "/")
 					doc := &pb.Channel{Name: name, Class: class, Selector: []*pb.Term{{Name: "app/"}}}
+					if channel == "services/all" {
+						doc.Selector = nil // it looks like a first channel
+					}
 					_, err := a.fed().Admin().SetChannel(t.Context(), doc, record.Writer{})
 					a.succeeds(err)
 				}
@@ -125,4 +130,38 @@ func TestRestored_ChannelsFromBeforeTheFirstPeer(t *testing.T) {
 			})
 		})
 	}
+}
+
+// No peer has channel 2, so a first channel keeps that ID. It would export what channel 5 omits, which the operator must accept.
+func TestRestored_FirstChannelThatNoPeerHas(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 40*time.Millisecond)
+		defer w.close()
+		a, b := w.region("alpha"), w.region("beta")
+		a.reachCurrentLevel()
+		b.reachCurrentLevel()
+		for _, doc := range []record.Channel{
+			{Class: record.ClassConfig}, {Class: record.ClassConfig, Name: "hidden", Audience: [][16]byte{{9}}},
+			{Class: record.ClassControl}, {Class: record.ClassServices},
+			{Class: record.ClassEndpoints, Name: "some", Selector: record.Selector{{Name: "web"}}},
+		} {
+			doc.Name, doc.Projection = cmp.Or(doc.Name, record.FirstChannel), record.ProjectionFull
+			a.do(record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: doc}})
+		}
+		w.mesh(a, b)
+		a.federate(a)
+		b.federate(a)
+		a.put(config("app/1"), "old")
+		w.until(15*time.Second, "beta has it", func() bool { return b.has(a, config("app/1"), "old") })
+		a.settles()
+		a.startsEmpty()
+		a.knows(b)
+		w.until(15*time.Second, "it has its first channels", func() bool { return len(a.ownChannels()) == 4 })
+		w.isolate(a, false)
+		a.staysFenced("channel 2: no peer has it, and it exports all records of class endpoints")
+		a.acceptsLoss()
+		if got := a.config(); len(got) != 1 {
+			t.Errorf("the records are %v", got)
+		}
+	})
 }

@@ -17,7 +17,8 @@ import (
 // newestDocument returns the newest document of a channel that peers have, or nil.
 func newestDocument(from []source) (newest *record.Channel) {
 	for i := range from {
-		if doc := from[i].document; doc != nil && (newest == nil || doc.Generation > newest.Generation) {
+		// A peer can have received one of the first channels of a region without data, before that was fenced.
+		if doc := from[i].document; doc != nil && (newest == nil || doc.Generation > newest.Generation || newest.YieldsTo(doc) && !doc.Unedited()) {
 			newest = doc
 		}
 	}
@@ -48,7 +49,9 @@ func (h *healing) documents(ctx context.Context, found map[uint32][]source) (all
 		case doc != nil && at >= 0 && (all[at].Class != doc.Class || all[at].YieldsTo(doc)):
 			h.lostChannel(id, fmt.Sprintf("it is %s of class %s here, but %s of class %s in the peers",
 				all[at].Name, all[at].Class.Name(), doc.Name, doc.Class.Name()))
-			all = slices.Delete(all, at, at+1)
+			if all[at].Class != doc.Class { // its copy would be read as that of another class
+				all = slices.Delete(all, at, at+1)
+			}
 		case doc == nil || at >= 0 && all[at].Generation >= doc.Generation:
 		case at < 0:
 			if all = append(all, *doc); h.bringBackDocument(ctx, doc) {
@@ -59,17 +62,32 @@ func (h *healing) documents(ctx context.Context, found map[uint32][]source) (all
 			h.bringBackDocument(ctx, doc)
 		}
 	}
+	h.reportUnconfirmed(all, found)
 	return all, nil
+}
+
+// reportUnconfirmed blocks the healing for a first channel that no peer has, if it would export what a recovered channel omits.
+func (h *healing) reportUnconfirmed(all []record.Channel, found map[uint32][]source) {
+	for _, c := range all {
+		narrower := func(d record.Channel) bool { return d.Class == c.Class && !d.Unedited() && len(found[d.ID]) > 0 }
+		if c.Unedited() && len(found[c.ID]) == 0 && slices.ContainsFunc(all, narrower) {
+			h.lostChannel(c.ID, fmt.Sprintf("no peer has it, and it exports all records of class %s when the fence ends; "+
+				"then restrict it with `supercluster federation channel put`", c.Class.Name()))
+		}
+	}
 }
 
 // replaceFirstChannels writes back the documents whose IDs this region has since given to its first channels, and returns all channels.
 func (h *healing) replaceFirstChannels(ctx context.Context, found map[uint32][]source) (all []record.Channel, err error) {
+	var level uint32
 	read := func(r state.Reader) (err error) {
-		all, err = state.Channels(r)
+		if level, err = state.AppliedLevel(r); err == nil {
+			all, err = state.Channels(r)
+		}
 		return err
 	}
 	err = h.f.here.Read(read)
-	for i := 0; err == nil && i < len(all); i++ {
+	for i := 0; err == nil && level >= record.LevelSurvival && i < len(all); i++ {
 		if doc := newestDocument(found[all[i].ID]); doc != nil && all[i].YieldsTo(doc) && h.bringBackDocument(ctx, doc) {
 			err = h.f.here.Read(read) // another channel may have changed its class
 		}

@@ -37,27 +37,21 @@ func (m *machine) restoreChannel(f *federation, op *record.Op, r *record.Result)
 	return m.noteChannel(op, &doc)
 }
 
-// maxVacated bounds the records of a channel that one operation empties.
-const maxVacated = 4096
-
 // vacateChannel empties the channel at an index for a document to which it yields. If the region has created another channel for
 // the document's class, that one takes the class that is given up, so that no channel is left to export what the document omits.
+// If the peers have that one too, it yields to their document in turn.
 func (m *machine) vacateChannel(f *federation, at int, doc *record.Channel, r *record.Result) (ok bool, err error) {
 	c := &f.channels[at]
 	vacated := []*ownChannel{c}
 	for i := range f.channels {
 		switch other := &f.channels[i]; {
 		case i == at || other.doc.Class != doc.Class:
-		case other.doc.Unedited() && other.state.Step > 0 && c.doc.Class != doc.Class: // a restored document has step 0
+		case other.doc.Unedited() && c.doc.Class != doc.Class:
 			vacated = append(vacated, other)
 		case other.doc.Name == doc.Name:
 			refuse(r, record.StatusExists, "another channel of that class is called %q here", doc.Name)
 			return false, nil
 		}
-	}
-	if slices.ContainsFunc(vacated, func(c *ownChannel) bool { return c.state.Records > maxVacated }) {
-		refuse(r, record.StatusTooLarge, "channel %d is another one here, and has more than %d records", doc.ID, maxVacated)
-		return false, nil
 	}
 	if !validChannel(doc, f, r) {
 		return false, nil
