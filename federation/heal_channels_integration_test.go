@@ -141,8 +141,10 @@ func TestRestored_FirstChannelThatNoPeerHas(t *testing.T) {
 		a.reachCurrentLevel()
 		b.reachCurrentLevel()
 		for _, doc := range []record.Channel{
-			{Class: record.ClassConfig}, {Class: record.ClassConfig, Name: "hidden", Audience: [][16]byte{{9}}},
-			{Class: record.ClassControl}, {Class: record.ClassServices},
+			{Class: record.ClassConfig},
+			{Class: record.ClassConfig, Name: "hidden", Audience: [][16]byte{{9}}},
+			{Class: record.ClassControl},
+			{Class: record.ClassServices},
 			{Class: record.ClassEndpoints, Name: "some", Selector: record.Selector{{Name: "web"}}},
 		} {
 			doc.Name, doc.Projection = cmp.Or(doc.Name, record.FirstChannel), record.ProjectionFull

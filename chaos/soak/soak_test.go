@@ -72,7 +72,9 @@ func TestGrowths(t *testing.T) {
 			return usage{Heap: 50<<20 + database, Database: database, Resident: 110<<20 + 2*database}
 		}},
 		{"heap beside the database", "heap_bytes", func(i int64) usage { return usage{Heap: (50 + 5*i) << 20, Database: 2 * i << 20} }},
-		{"the database beyond its cache", "heap_bytes", func(i int64) usage { return usage{Heap: (164 + 4*i) << 20, Database: (114 + 4*i) << 20} }},
+		{"the database beyond its cache", "heap_bytes", func(i int64) usage {
+			return usage{Heap: (164 + 4*i) << 20, Database: (114 + 4*i) << 20}
+		}},
 		{"the tail fills", "", func(i int64) usage { return usage{Heap: (50 + 2*i) << 20, Tail: 2 * i << 20} }},
 		{"entries beyond the tail", "heap_bytes", func(i int64) usage { return usage{Heap: (164 + 4*i) << 20, Tail: (114 + 4*i) << 20} }},
 		{"memory outside the heap", "resident_bytes", func(i int64) usage { return usage{Heap: 60 << 20, Resident: (50 + 10*i) << 20} }},

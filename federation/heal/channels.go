@@ -18,7 +18,8 @@ import (
 func newestDocument(from []source) (newest *record.Channel) {
 	for i := range from {
 		// A peer can have received one of the first channels of a region without data, before that was fenced.
-		if doc := from[i].document; doc != nil && (newest == nil || doc.Generation > newest.Generation || newest.YieldsTo(doc) && !doc.Unedited()) {
+		doc := from[i].document
+		if doc != nil && (newest == nil || doc.Generation > newest.Generation || newest.YieldsTo(doc) && !doc.Unedited()) {
 			newest = doc
 		}
 	}
