@@ -131,7 +131,7 @@ func (d *devRegions) run(ctx context.Context, admin net.Listener, ready func()) 
 
 // failureOf returns the error of the region that has ended ctx. It is nil if ctx is live or was interrupted.
 func failureOf(ctx context.Context) error {
-	if cause := context.Cause(ctx); !fault.Is(cause, fault.Canceled) && cause != context.Canceled {
+	if cause := context.Cause(ctx); !fault.Is(cause, fault.Canceled) && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
 	return nil
