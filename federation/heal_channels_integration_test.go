@@ -167,3 +167,27 @@ func TestRestored_FirstChannelThatNoPeerHas(t *testing.T) {
 		}
 	})
 }
+
+// No peer has the only config channel, so nothing shows that it was restricted, except that the control channel has another ID.
+func TestRestored_OnlyChannelOfItsClassIsLost(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 40*time.Millisecond)
+		defer w.close()
+		a, b := w.region("alpha"), w.region("beta")
+		a.reachCurrentLevel()
+		b.reachCurrentLevel()
+		doc := record.Channel{Class: record.ClassConfig, Name: "hidden", Projection: record.ProjectionFull, Audience: [][16]byte{{9}}}
+		a.do(record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: doc}})
+		w.mesh(a, b)
+		a.federate(a)
+		b.federate(a)
+		a.put(instance("web/1"), "old")
+		w.until(15*time.Second, "beta has it", func() bool { return b.has(a, instance("web/1"), "old") })
+		a.settles()
+		a.startsEmpty()
+		a.knows(b)
+		w.until(15*time.Second, "it has its first channels", func() bool { return len(a.ownChannels()) == 4 })
+		w.isolate(a, false)
+		a.staysFenced("channel 1: no peer has it, and it exports all records of class config")
+	})
+}

@@ -67,11 +67,15 @@ func (h *healing) documents(ctx context.Context, found map[uint32][]source) (all
 	return all, nil
 }
 
-// reportUnconfirmed blocks the healing for a first channel that no peer has, if it would export what a recovered channel omits.
+// reportUnconfirmed blocks the healing for a first channel that no peer has, if it may export more than the lost channels did.
 func (h *healing) reportUnconfirmed(all []record.Channel, found map[uint32][]source) {
+	// The control channel has the first ID unless an operator has created a channel before it.
+	renumbered := slices.ContainsFunc(all, func(d record.Channel) bool {
+		return d.Class == record.ClassControl && d.Unedited() && d.ID != 1 && len(found[d.ID]) > 0
+	})
 	for _, c := range all {
 		narrower := func(d record.Channel) bool { return d.Class == c.Class && !d.Unedited() && len(found[d.ID]) > 0 }
-		if c.Unedited() && len(found[c.ID]) == 0 && slices.ContainsFunc(all, narrower) {
+		if c.Unedited() && len(found[c.ID]) == 0 && (renumbered || slices.ContainsFunc(all, narrower)) {
 			h.lostChannel(c.ID, fmt.Sprintf("no peer has it, and it exports all records of class %s when the fence ends; "+
 				"then restrict it with `supercluster federation channel put`", c.Class.Name()))
 		}
