@@ -12,7 +12,7 @@ export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 each() { for language in python node rust; do "client/$language/check.sh" "$1"; done; }
 scenarios() { SUPERCLUSTER_SDKS=all go test -tags grpcnotrace,integration,full -count=1 -vet=off -ldflags=-w -timeout 1200s ./client/scenario; }
 
-# lint_docs_tool checks the only other Python source with the linter and the type checker of the Python library.
+# lint_docs_tool checks tools/docs with the linter and the type checker of the Python library.
 lint_docs_tool() {
 	local bin=client/python/.venv/bin settings=(--no-cache --config client/python/pyproject.toml --line-length 140 tools/docs)
 	$bin/ruff check "${settings[@]}"
