@@ -24,7 +24,8 @@ release=${RELEASE:-e347c32}
 
 # enter_release changes to a new copy of the release.
 enter_release() {
-	local dir=$PWD/.tools/released-clients/$release
+	local dir=$PWD/.tools/released-clients/$release level
+	level=$(sed -n 's/.*"feature level \([0-9]*\)".*/\1/p' client/scenario/failover_test.go)
 	if ! git rev-parse --quiet --verify "$release^{commit}" >/dev/null 2>&1; then
 		echo "this clone does not have commit $release: git fetch --unshallow" >&2
 		exit 1
@@ -34,6 +35,8 @@ enter_release() {
 	# Without its main package, no test can build the release's own server.
 	git archive "$release" -- . ':!cmd/supercluster' | tar -x -C "$dir/source"
 	cd "$dir/source"
+	# The fixture waits until a new region has the release's feature level, but a newer server goes past it.
+	find client -name '*_test.go' -exec perl -pi -e "s/\"feature level \\d+\"/\"feature level $level\"/" {} +
 	# In a shared directory, the released and the current driver would replace each other.
 	export CARGO_TARGET_DIR=$dir/cargo
 }
