@@ -20,6 +20,9 @@ const (
 	streakToRecover = 2
 )
 
+// errViolation marks a response that no fault excuses. One of them fails the run.
+var errViolation = errors.New("a guarantee was violated")
+
 // probe is a client that uses one feature again and again, one request at a time.
 type probe struct {
 	feature, where string
@@ -35,6 +38,7 @@ type probe struct {
 	counts    counts
 	succeeded []time.Time // when the latest requests began, if they succeeded in a row
 	failing   time.Time   // when the first of the current run of failures began
+	violation error       // the first error with errViolation
 }
 
 // add adds a probe that sends a request in every interval.
@@ -64,6 +68,9 @@ func (p *probe) record(began, ended time.Time, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.counts.Requests++
+	if p.violation == nil && errors.Is(err, errViolation) {
+		p.violation = fmt.Errorf("%s in %s: %w", p.feature, p.where, err)
+	}
 	if err != nil {
 		if p.succeeded = nil; p.failing.IsZero() {
 			p.failing = began
@@ -87,6 +94,16 @@ func (p *probe) snapshot() counts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.counts
+}
+
+// violations returns the first violation of each probe.
+func (r *run) violations() (all error) {
+	for _, p := range r.probes {
+		p.mu.Lock()
+		all = errors.Join(all, p.violation)
+		p.mu.Unlock()
+	}
+	return all
 }
 
 // worksSince reports whether the latest requests all began after a time and succeeded.

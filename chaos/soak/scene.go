@@ -169,7 +169,7 @@ func (r *run) soak(ctx context.Context) error {
 	// Replaying the backups takes many times as long while the clients compete for the CPU.
 	stopLoad()
 	load.Wait()
-	return r.verifyArchives(ctx)
+	return errors.Join(r.violations(), r.verifyArchives(ctx))
 }
 
 // quietPoint checks the regions after the faults of a round, and measures the processes at the end of the round.
@@ -185,7 +185,7 @@ func (r *run) quietPoint(ctx context.Context, round, rounds int, end time.Time) 
 		return err
 	}
 	recovery := time.Since(healed)
-	if err := r.verifyLedgers(ctx); err != nil {
+	if err := errors.Join(r.violations(), r.verifyLedgers(ctx)); err != nil {
 		return err
 	}
 	if err := eventually(ctx, r.mover.agreed); err != nil {

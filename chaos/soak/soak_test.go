@@ -178,3 +178,18 @@ func TestReport_Judge(t *testing.T) {
 		}
 	}
 }
+
+func TestViolations(t *testing.T) {
+	r, now := &run{}, time.Now()
+	p := r.add("locks", "dc1", time.Second, nil)
+	p.record(now, now, errors.New("unavailable"))
+	if err := r.violations(); err != nil {
+		t.Fatalf("a failed request counts as a violation: %v", err)
+	}
+	p.record(now, now, errors.Join(errViolation, errors.New("unavailable")))
+	p.record(now, now, nil)
+	p.reset()
+	if err := r.violations(); !errors.Is(err, errViolation) {
+		t.Fatalf("after a later success, the violations are %v", err)
+	}
+}

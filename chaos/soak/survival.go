@@ -58,7 +58,11 @@ func excludes(ctx context.Context, holder, other *user) error {
 	}
 	second, err := other.TryAcquire(ctx, "lock", client.LockTTL(5*time.Second))
 	if err == nil {
-		return errors.Join(errors.New("two regions granted the lock"), second.Release(ctx), lock.Release(ctx))
+		// The first lease may have expired during a fault. If its token is still accepted, it has not.
+		if _, err = holder.PutKey(ctx, "fenced", nil, lock.Fence()); err == nil {
+			err = fmt.Errorf("%w: two regions granted the lock", errViolation)
+		}
+		return errors.Join(err, second.Release(ctx), lock.Release(ctx))
 	}
 	if errors.Is(err, client.ErrLocked) {
 		_, err = other.PutKey(ctx, "fenced", nil, lock.Fence())
