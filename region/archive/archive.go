@@ -120,7 +120,7 @@ func (a *Archive) Sweep(ctx context.Context, now time.Time) error {
 // Put stores what write writes, encrypted if there are recipients. It reads the file back, compares it, and then names it as write describes it.
 func (a *Archive) Put(ctx context.Context, recipients []age.Recipient, write func(io.Writer) (File, error)) (f File, err error) {
 	stored, err := a.PutEntry(ctx, func(w io.Writer) (string, error) {
-		err := encrypt(w, recipients, func(w io.Writer) (err error) {
+		err := Encrypt(w, recipients, func(w io.Writer) (err error) {
 			f, err = write(w)
 			return err
 		})

@@ -26,7 +26,8 @@ func Recipients(keys []string) ([]age.Recipient, error) {
 	return all, nil
 }
 
-func encrypt(w io.Writer, recipients []age.Recipient, write func(io.Writer) error) error {
+// Encrypt runs write with a writer that encrypts to w for the recipients. Without any, it passes w itself.
+func Encrypt(w io.Writer, recipients []age.Recipient, write func(io.Writer) error) error {
 	if len(recipients) == 0 {
 		return write(w)
 	}

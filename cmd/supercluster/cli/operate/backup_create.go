@@ -7,9 +7,11 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
+	"filippo.io/age"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
@@ -45,6 +47,7 @@ A backup does not contain the private keys from ` + "`region init`" + ` or the s
 copies elsewhere.`,
 		Example: `  supercluster backup create --out /backups
   supercluster backup create --out s3://backups/dc1 --credentials s3.ini -o json
+  supercluster backup create --out /backups --recipient "$(supercluster backup keygen backup.key)"
   supercluster backup create --out /backups --group
   supercluster backup create --out /backups --level local --data-dir /var/lib/supercluster`,
 		Args: cli.Args(0, 0),
@@ -52,6 +55,7 @@ copies elsewhere.`,
 	out := cmd.Flags().String("out", "", "directory (created if missing) or bucket for the backup, or - for standard output")
 	dataDir := cmd.Flags().String("data-dir", "", "read this data directory of a stopped node; requires --level local")
 	group := cmd.Flags().Bool("group", false, "back up the group that stores the surviving namespaces, instead of the region")
+	keys := cmd.Flags().StringArray("recipient", nil, "encrypt the backup for this age public key, as printed by backup keygen; can be repeated")
 	bucket := BackupSourceFlags(cmd, a.Getenv, false)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *out == "" {
@@ -61,7 +65,13 @@ copies elsewhere.`,
 		if err = cmp.Or(err, a.CheckOutput(), bucket.Prepare(cmd, *out)); err != nil {
 			return err
 		}
-		save := func(from backupProducer) error { return saveBackup(cmd.Context(), a, from, *out, bucket.Access) }
+		recipients, err := parseRecipients(cmd, *keys)
+		if err != nil {
+			return err
+		}
+		save := func(from backupProducer) error {
+			return saveBackup(cmd.Context(), a, manualBackup{from, recipients}, *out, bucket.Access)
+		}
 		if *dataDir != "" {
 			from, err := stoppedNodeBackup(a, *dataDir, local, *group)
 			if err != nil {
@@ -70,7 +80,9 @@ copies elsewhere.`,
 			return save(from)
 		}
 		return a.Connect(func(c *cli.Client) error {
-			warnIfSchedulesEncrypt(cmd.Context(), a, c, *out)
+			if len(recipients) == 0 {
+				warnIfSchedulesEncrypt(cmd.Context(), a, c, *out)
+			}
 			var silence time.Duration
 			if cmd.Flags().Changed("timeout") {
 				silence = a.Flags.Timeout
@@ -88,6 +100,15 @@ copies elsewhere.`,
 		})
 	}
 	return cmd
+}
+
+// parseRecipients parses --recipient. An empty value is rejected, so that an unset variable cannot turn the encryption off.
+func parseRecipients(cmd *cobra.Command, keys []string) ([]age.Recipient, error) {
+	recipients, err := archive.Recipients(keys)
+	if cmd.Flags().Changed("recipient") && (err != nil || len(keys) == 0 || slices.Contains(keys, "")) {
+		return nil, fault.Field("--recipient", "must be an age public key").WithHint("create one with `supercluster backup keygen FILE`")
+	}
+	return recipients, nil
 }
 
 // backupIsLocal reads the flags that choose the level of a read.

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"filippo.io/age"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/atomicfile"
@@ -38,8 +40,7 @@ func warnIfSchedulesEncrypt(ctx context.Context, a *cli.App, c *cli.Client, out 
 	for _, r := range all {
 		if s := r.GetBackupSchedule(); len(s.GetRecipients()) > 0 && sameLocation(s.GetTo(), out) {
 			a.Remark("warning: this backup is not encrypted, although schedule %s encrypts its backups in the same location; "+
-				"to encrypt one, run `supercluster backup create --out - | age -r %s > NAME%s`",
-				s.GetName(), strings.Join(s.GetRecipients(), " -r "), backup.Suffix+archive.EncryptedSuffix)
+				"to encrypt one, add --recipient %s", s.GetName(), strings.Join(s.GetRecipients(), " --recipient "))
 			return
 		}
 	}
@@ -54,8 +55,14 @@ func sameLocation(x, y string) bool {
 	return err == nil && other == nil && os.SameFile(first, second)
 }
 
+// manualBackup is a backup to store. It is encrypted if it has recipients.
+type manualBackup struct {
+	produce    backupProducer
+	recipients []age.Recipient
+}
+
 // saveBackup stores a backup where --out says, and prints what it is of.
-func saveBackup(ctx context.Context, a *cli.App, from backupProducer, out string, access archive.Access) (err error) {
+func saveBackup(ctx context.Context, a *cli.App, from manualBackup, out string, access archive.Access) (err error) {
 	var made backupText
 	report := a
 	switch {
@@ -85,31 +92,38 @@ func saveBackup(ctx context.Context, a *cli.App, from backupProducer, out string
 }
 
 // copyBackup writes a backup to w and checks it on the way. explain converts the errors of w.
-func copyBackup(ctx context.Context, a *cli.App, from backupProducer, w io.Writer, explain func(error) error) (made backupText, err error) {
+func copyBackup(ctx context.Context, a *cli.App, from manualBackup, w io.Writer, explain func(error) error) (made backupText, err error) {
 	out := &countingWriter{w: w}
-	err = from(ctx, func(r io.Reader) error {
-		in, err := backup.NewReader(io.TeeReader(r, out))
-		if err != nil {
-			return err
-		}
-		defer in.Close()
-		content, err := checkRows(a, in)
-		made = backupText{Size: out.size, Backup: &in.Header, State: "whole", ContentHash: hex.EncodeToString(content[:])}
-		made.finish(&in.Trailer)
-		return cmp.Or(ctx.Err(), err)
+	err = from.produce(ctx, func(r io.Reader) error {
+		return archive.Encrypt(out, from.recipients, func(w io.Writer) error {
+			in, err := backup.NewReader(io.TeeReader(r, w))
+			if err != nil {
+				return err
+			}
+			defer in.Close()
+			content, err := checkRows(a, in)
+			made = backupText{Backup: &in.Header, State: "whole", ContentHash: hex.EncodeToString(content[:])}
+			made.finish(&in.Trailer)
+			return cmp.Or(ctx.Err(), err)
+		})
 	})
+	made.Size = out.size
 	if out.err != nil {
 		return made, explain(out.err)
 	}
 	return made, err
 }
 
-func backupName(h *backup.Header) string {
-	return fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format("20060102T150405.000Z"), h.Revision, backup.Suffix)
+func (b manualBackup) name(h *backup.Header) string {
+	name := fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format("20060102T150405.000Z"), h.Revision, backup.Suffix)
+	if len(b.recipients) > 0 {
+		name += archive.EncryptedSuffix
+	}
+	return name
 }
 
 // backupToFolder writes a backup under a name that says that it is not finished, and gives it its name at the end.
-func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, dir string) (made backupText, err error) {
+func backupToFolder(ctx context.Context, a *cli.App, from manualBackup, dir string) (made backupText, err error) {
 	// The folder comes first: the server begins at once when it is asked, and pins its state.
 	_, missing := os.Stat(dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -131,7 +145,7 @@ func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, dir st
 	if made, err = copyBackup(ctx, a, from, file, func(err error) error { return backupFault(dir, err) }); err != nil {
 		return made, err
 	}
-	made.File = filepath.Join(dir, backupName(made.Backup))
+	made.File = filepath.Join(dir, from.name(made.Backup))
 	if err = errors.Join(file.Sync(), file.Close()); err == nil {
 		err = atomicfile.Rename(file.Name(), made.File)
 	}
@@ -143,7 +157,7 @@ func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, dir st
 
 // backupToBucket goes through a temporary file, because the server drops a client that pauses for
 // as long as the upload of one part may take.
-func backupToBucket(ctx context.Context, a *cli.App, from backupProducer, target string, access archive.Access) (made backupText, err error) {
+func backupToBucket(ctx context.Context, a *cli.App, from manualBackup, target string, access archive.Access) (made backupText, err error) {
 	bucket, err := archive.Open(target, access)
 	if err != nil {
 		return made, err
@@ -163,7 +177,7 @@ func backupToBucket(ctx context.Context, a *cli.App, from backupProducer, target
 	}
 	stored, err := bucket.PutEntry(ctx, func(w io.Writer) (string, error) {
 		_, err := io.Copy(w, io.NewSectionReader(file, 0, made.Size))
-		return backupName(made.Backup), err
+		return from.name(made.Backup), err
 	})
 	if warning := bucket.Warning(); warning != "" {
 		a.Remark("warning: %s", warning)
