@@ -90,15 +90,16 @@ func (c *Client) health(ctx context.Context, at int) (grpc_health_v1.HealthCheck
 	return r.GetStatus(), err
 }
 
-// unlessHung returns a context that ends with errHung if a server ignores a health check, and the
-// list has another region. A server that is only slow keeps the call.
-func (c *Client) unlessHung(ctx context.Context, at int) (_ context.Context, stop func()) {
+// unlessHung returns a context that ends with errHung if a server ignores a health check, and another
+// one can take the call. A server that is only slow keeps it.
+func (c *Client) unlessHung(ctx context.Context, at int, federated bool) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(probeInterval, func() {
 		for ; ctx.Err() == nil; sleep(ctx, probeInterval, nil) {
 			start := time.Now()
 			_, err := c.health(ctx, at)
-			if status.Code(err) == codes.DeadlineExceeded && time.Since(start) >= leaderCheckTimeout && c.findOtherRegion(ctx, at) {
+			hung := status.Code(err) == codes.DeadlineExceeded && time.Since(start) >= leaderCheckTimeout
+			if hung && (federated && c.regions.maySpan() && c.findOtherRegion(ctx, at) || c.findOwnServer(ctx, at)) {
 				cancel(errHung)
 			}
 		}
@@ -107,6 +108,19 @@ func (c *Client) unlessHung(ctx context.Context, at int) (_ context.Context, sto
 		timer.Stop()
 		cancel(nil)
 	}
+}
+
+// findOwnServer reports whether a server of the own region has a leader, except for the one that hangs.
+func (c *Client) findOwnServer(ctx context.Context, hung int) bool {
+	for at := range c.conns {
+		if at == hung || c.regions.of(at) != "" {
+			continue
+		}
+		if state, _ := c.health(ctx, at); state == grpc_health_v1.HealthCheckResponse_SERVING {
+			return true
+		}
+	}
+	return false
 }
 
 // findOtherRegion reports whether a server is in another region. If none is known to be, it asks those
@@ -170,9 +184,10 @@ func (c *Client) attempt(ctx context.Context, at int, u *unary) error {
 	opts := u.opts
 	w, write := u.request.(interface{ GetOptions() *pb.WriteOptions })
 	// A write without a request ID could be applied by both servers.
-	if u.federated && !u.patient && (!write || w.GetOptions().GetRequestId() != "") && c.regions.maySpan() {
+	repeatable := write && w.GetOptions().GetRequestId() != "" || !write && (u.federated || u.detour != nil)
+	if repeatable && !u.patient && len(c.conns) > 1 {
 		var stop func()
-		ctx, stop = c.unlessHung(ctx, at)
+		ctx, stop = c.unlessHung(ctx, at, u.federated)
 		defer stop()
 	}
 	ctx, introduced := c.regions.introduce(ctx, at)

@@ -3,13 +3,16 @@ package client
 import (
 	"context"
 	"net"
+	"path"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	apistatus "supercluster/api/status"
@@ -93,5 +96,32 @@ func TestInvoke_TimeoutKeepsTheRefusalOfAnotherRegion(t *testing.T) {
 		if e, _ := fault.As(err); e.Kind != kind || e.Message != "timed out; the namespace is not shared" || e.Hint != "read the record" {
 			t.Errorf("got %v: %v (%s)", e.Kind, err, e.Hint)
 		}
+	}
+}
+
+// The first server accepts calls and keeps its connection alive, so only its health check shows that it hangs.
+func TestInvoke_LeavesAHungServerOfTheOwnRegion(t *testing.T) {
+	hung := delayedServer(t, "own dc1", time.Hour)
+	healthy := serverWith(t, func(_ any, s grpc.ServerStream) error {
+		s.SetTrailer(metadata.Pairs(failover.Header, "own dc1"))
+		if method, _ := grpc.MethodFromServerStream(s); method == grpc_health_v1.Health_Check_FullMethodName {
+			return s.SendMsg(&grpc_health_v1.HealthCheckResponse{Status: grpc_health_v1.HealthCheckResponse_SERVING})
+		}
+		return s.SendMsg(&emptypb.Empty{})
+	})
+	options := &pb.WriteOptions{RequestId: "once"}
+	for method, request := range map[string]any{
+		pb.ConfigService_PutConfig_FullMethodName:    &pb.PutConfigRequest{Options: options},
+		pb.ConfigService_GetConfig_FullMethodName:    &pb.GetConfigRequest{},
+		pb.TenantService_CreateTenant_FullMethodName: &pb.CreateTenantRequest{Options: options},
+	} {
+		t.Run(path.Base(method), func(t *testing.T) {
+			t.Parallel()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if err := clientOfServers(t, hung, healthy).Invoke(ctx, method, request, &emptypb.Empty{}); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
