@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the version of the checkout: the number in VERSION and the commit, such as 0.4.0+e347c32, or the commit's tag if it has one.
+# Prints the version of the checkout: the number in VERSION and the commit, such as 0.5.0+1a2b3c4, or the commit's tag if it has one.
 # Uncommitted changes add -dirty. internal/base/version derives the same string in a plain `go build`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
