@@ -5,6 +5,7 @@
 package sidecar
 
 import (
+	"io"
 	"log/slog"
 	"os"
 	"slices"
@@ -64,6 +65,10 @@ func (s *session) prepare(cmd *cobra.Command) (err error) {
 	if s.cacheFile, err = config.Path(s.cacheFile); err != nil {
 		return err
 	}
+	if isOtherFile(s.cacheFile) {
+		s.app.Remark("warning: running without a cache, because %s is not a cache file; delete it, or specify another path", s.cacheFile)
+		s.cacheFile = ""
+	}
 	s.log, err = telemetry.NewLog(telemetry.Config{Level: s.logLevel, Format: s.logFormat, Output: s.app.Err})
 	if e, ok := fault.As(err); ok {
 		return fault.Field("--"+strings.ReplaceAll(e.Field, ".", "-"), "%s", e.Message)
@@ -72,6 +77,22 @@ func (s *session) prepare(cmd *cobra.Command) (err error) {
 		s.log = slog.New(plainErrors{s.log.Handler()})
 	}
 	return err
+}
+
+// isOtherFile reports whether a file has content that no cache file has, which the client would replace. A crash can leave a cache file
+// empty, short or filled with zeros.
+func isOtherFile(path string) bool {
+	const magic = "supercluster-cache "
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	start, _ := io.ReadAll(io.LimitReader(file, int64(len(magic))))
+	return !strings.HasPrefix(magic, strings.TrimRight(string(start), "\x00"))
 }
 
 // environ returns the environment that commands inherit.
