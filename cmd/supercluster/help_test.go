@@ -51,6 +51,10 @@ func TestUnknownCommand_SuggestsSubcommands(t *testing.T) {
 		"list routes":                    "(use `supercluster route list`)",
 		"list":                           "as in `supercluster access list`; run `supercluster help --all` to list the commands)",
 		"statsu":                         `(did you mean "status"?)`,
+		"service lsit":                   `(did you mean "list"?)`,
+		"takeover dc1":                   "(use `supercluster region adopt`)",
+		"snapshot save x":                "(use `supercluster backup`)",
+		"info":                           "(use `supercluster status`)",
 		"xyzzy":                          "(run `supercluster help --all` to list the commands)",
 		"region xyzzy":                   "(run `supercluster region --help` to list the commands)",
 	} {

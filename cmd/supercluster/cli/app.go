@@ -203,7 +203,7 @@ func UnknownCommand(cmd *cobra.Command, args []string) error {
 	}
 	var known []string
 	for _, c := range cmd.Commands() {
-		known = append(known, c.Name())
+		known = append(append(known, c.Name()), c.Aliases...)
 	}
 	e := fault.New(fault.Invalid, "unknown command %q for %q", args[0], cmd.CommandPath())
 	if form := workingForm(cmd, args); form != "" {

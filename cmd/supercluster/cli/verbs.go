@@ -52,6 +52,13 @@ var listedElsewhere = map[string]string{
 	"rbac": "rbac roles", "mesh ca": "mesh ca status",
 }
 
+// otherNames maps the commands of Consul, etcd, Vault and kubectl, and the terms of the manual, to those that do the same here.
+var otherNames = map[string]string{
+	"takeover": "region adopt", "snapshot": "backup", "catalog": "service list", "acl": "rbac", "maint": "service maintenance",
+	"operator": "members", "peering": "federation", "info": "status", "read": "secret get", "write": "secret put",
+	"describe": "get KIND NAME", "edit": "apply -f FILE",
+}
+
 // workingForm returns a command that does what the unknown subcommand in args[0] asks for, or "".
 func workingForm(cmd *cobra.Command, args []string) string {
 	program, path, _ := strings.Cut(cmd.CommandPath(), " ")
@@ -61,6 +68,8 @@ func workingForm(cmd *cobra.Command, args []string) string {
 		return program + " " + verb + " " + path + " NAME"
 	case isKind && (verb == "create" || verb == "add"):
 		return program + " apply -f FILE"
+	case path == "" && otherNames[verb] != "":
+		return program + " " + otherNames[verb]
 	case path == "" && strings.TrimSuffix(verb, "s") == "instance":
 		return program + " service get SERVICE"
 	case verb != "get" && verb != "list" && verb != "ls":
