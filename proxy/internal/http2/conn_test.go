@@ -148,6 +148,72 @@ func TestFramesAfterEarlyResponseAreIgnored(t *testing.T) {
 	})
 }
 
+// awaited is a body that arrives when its channel is closed.
+type awaited struct {
+	message.Bytes
+	arrival <-chan struct{}
+}
+
+func (b awaited) Next() ([]byte, error) {
+	<-b.arrival
+	return b.Bytes.Next()
+}
+
+// curl 7 ends its upload when it sees the status of an error.
+func TestShortUploadKeepsTheResponseThatHasBegun(t *testing.T) {
+	type step func(p *peer, finish func())
+	end := func(p *peer, _ func()) { _ = p.WriteData(1, true, nil) }
+	trailers := func(p *peer, _ func()) { _ = p.headers(1, true, "sum", "1") }
+	rest := func(p *peer, _ func()) { _ = p.WriteData(1, true, []byte("b")) }
+	finish := func(_ *peer, finish func()) { finish() }
+	pause := func(*peer, func()) { time.Sleep(2*shortBodyGrace + time.Second) }
+	closeWindow := func(p *peer, _ func()) { _ = p.WriteSettings(wire.Setting{ID: wire.SettingInitialWindowSize}) }
+	openWindow := func(p *peer, _ func()) { _ = p.WriteWindowUpdate(1, 100) }
+	for name, tt := range map[string]struct {
+		steps []step
+		body  string
+		reset wire.ErrCode
+	}{
+		"during the response": {steps: []step{end, finish}, body: "refused"},
+		"with trailers":       {steps: []step{trailers, finish}, body: "refused"},
+		"after the response":  {steps: []step{finish, end}, body: "refused"},
+		"slow client":         {steps: []step{closeWindow, end, finish, pause, openWindow}, body: "refused"},
+		"backend that waits":  {steps: []step{end, pause, finish}, reset: wire.ErrCodeProtocol},
+		"data after the end":  {steps: []step{end, rest, finish}, reset: wire.ErrCodeStreamClosed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(r *rig) {
+				arrival, upload := make(chan struct{}), make(chan error, 1)
+				r.serve = func(q *message.Request) *message.Response {
+					go func() { upload <- copyBody(io.Discard, q.Body) }()
+					return respondWith(awaited{message.Bytes("refused"), arrival})
+				}
+				p, _ := r.rawClient()
+				_ = errors.Join(p.listen().open(1, false, "/", "content-length", "2"), p.WriteData(1, false, []byte("a")))
+				equal(r, "status", p.seen().statuses[1], "200")
+				for _, step := range tt.steps {
+					step(p, func() { close(arrival) })
+					synctest.Wait()
+				}
+				time.Sleep(time.Minute)
+				code, reset := p.seen().resets[1]
+				equal(r, "response", string(p.seen().bodies[1]), tt.body)
+				equal(r, "reset", reset, tt.reset != 0)
+				equal(r, "code", code, tt.reset)
+				equal(r, "error of the upload", <-upload, message.ErrBadBody)
+			})
+		})
+	}
+}
+
+func TestShortUploadWithoutResponseIsReset(t *testing.T) {
+	run(t, func(r *rig) {
+		p, _ := r.rawClient()
+		_ = errors.Join(p.listen().open(1, false, "/", "content-length", "2"), p.WriteData(1, true, []byte("a")))
+		equal(r, "code", p.seen().resets[1], wire.ErrCodeProtocol)
+	})
+}
+
 // halfClosing is a socket whose peer has not yet received the end of the output.
 type halfClosing struct{ net.Conn }
 

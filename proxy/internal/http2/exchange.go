@@ -216,7 +216,8 @@ func (x *exchange) writeHead(code int, length int64, h message.Header, end bool)
 	if err := x.awaitRoom(false); err != nil {
 		return err
 	}
-	x.expects = x.expects && code < http.StatusOK
+	x.responding = x.responding || code >= http.StatusOK
+	x.expects = x.expects && !x.responding
 	x.writeFields([]message.Field{{Name: ":status", Value: statusText(code)}}, length, h, end)
 	return nil
 }

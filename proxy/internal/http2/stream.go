@@ -6,11 +6,15 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"time"
 
 	wire "golang.org/x/net/http2"
 
 	"supercluster/proxy/internal/message"
 )
+
+// shortBodyGrace is how long a response may pause after its request has ended short of its length.
+const shortBodyGrace = 5 * time.Second
 
 // owner is the request of a client, or the call to a backend.
 type owner interface {
@@ -34,6 +38,8 @@ type stream struct {
 	readable sync.Cond
 	// headed is set once the headers have arrived, and receivedEnd once the whole message has.
 	headed, receivedEnd bool
+	// responding is set once a client has been sent the final status, and endedShort if it has then ended its body too early.
+	responding, endedShort bool
 	// length is what the headers have announced, or message.UnknownLength.
 	length, received int64
 	trailer          message.Header
@@ -111,7 +117,7 @@ func (s *stream) drop() {
 
 func (s *stream) receiveFields(b *block) {
 	switch {
-	case s.receivedEnd:
+	case s.receivedEnd || s.endedShort:
 		s.reject(wire.ErrCodeStreamClosed)
 	case b.malformed || b.tooLarge():
 		s.reject(wire.ErrCodeProtocol)
@@ -129,7 +135,7 @@ func (s *stream) receiveFields(b *block) {
 func (s *stream) receiveData(data []byte, size int64, end bool) {
 	total := s.received + int64(len(data))
 	switch {
-	case s.receivedEnd:
+	case s.receivedEnd || s.endedShort:
 		s.reject(wire.ErrCodeStreamClosed)
 	case size > s.open:
 		s.reject(wire.ErrCodeFlowControl)
@@ -149,7 +155,7 @@ func (s *stream) receiveData(data []byte, size int64, end bool) {
 // arrived wakes the reader for a part of the message.
 func (s *stream) arrived(end bool) {
 	if end && s.length >= 0 && s.received != s.length {
-		s.reject(wire.ErrCodeProtocol)
+		s.endShort()
 		return
 	}
 	s.receivedEnd = end
@@ -160,6 +166,36 @@ func (s *stream) arrived(end bool) {
 	if end && s.sentEnd {
 		s.close(errClosed, false)
 	}
+}
+
+// endShort handles a body that ends before its length. curl 7 does that when it sees the status of an error, so a response that has
+// begun may finish. The reader gets its error only then, because that ends the exchange with the backend.
+func (s *stream) endShort() {
+	switch {
+	case !s.responding:
+		s.reject(wire.ErrCodeProtocol)
+	case s.sentEnd:
+		s.close(ErrMalformed, false)
+	default:
+		s.endedShort = true
+		s.rejectIfStalled()
+	}
+}
+
+// rejectIfStalled ends a response that pauses although the client has room for it. Its backend may be waiting for the rest of the body.
+func (s *stream) rejectIfStalled() {
+	sent := s.sentFrames
+	time.AfterFunc(shortBodyGrace, func() {
+		s.conn.mu.Lock()
+		defer s.conn.mu.Unlock()
+		switch {
+		case s.err != nil:
+		case s.sentFrames != sent || s.sendWindow <= 0 || s.listed:
+			s.rejectIfStalled()
+		default:
+			s.reject(wire.ErrCodeProtocol)
+		}
+	})
 }
 
 func (s *stream) ready() bool { return s.held > 0 || s.receivedEnd || s.err != nil }
@@ -233,6 +269,8 @@ func (s *stream) wrote(end bool) {
 	s.sentEnd = true
 	if s.receivedEnd {
 		s.close(errClosed, false)
+	} else if s.endedShort {
+		s.close(ErrMalformed, false)
 	}
 }
 
