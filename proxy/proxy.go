@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/proxy/internal/accesslog"
 	"supercluster/proxy/internal/certs"
@@ -100,7 +101,16 @@ type Controls interface {
 	RetryLogs() error
 	// Unstore takes the sockets that a new process has not asked for out of systemd's store. Only the main process can do that.
 	Unstore()
+	// Consumers returns those whose credentials the proxy knows. They must not be changed.
+	Consumers() []*pb.Consumer
 }
+
+type controls struct {
+	*listeners
+	access *access.Set
+}
+
+func (c controls) Consumers() []*pb.Consumer { return c.access.Consumers() }
 
 type engine struct {
 	Config
@@ -129,7 +139,7 @@ func Run(ctx context.Context, c Config) error {
 	defer e.listeners.Sockets().Close()
 	e.listeners.Sockets().StoreLater = c.Claim != nil
 	if c.Started != nil {
-		c.Started(e.listeners)
+		c.Started(controls{e.listeners, e.access})
 	}
 	admin, err := e.startAdmin()
 	if err != nil {

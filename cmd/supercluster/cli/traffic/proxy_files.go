@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/internal/standalone"
 	"supercluster/internal/base/fault"
@@ -69,7 +70,7 @@ func (b *builtinRun) runFiles(cmd *cobra.Command) error {
 	}
 	region, report, err := standalone.New(standalone.Config{
 		App: b.app, Paths: b.engine.files, DataDir: b.engine.dataDir, SurviveInvalid: b.engine.surviveInvalid, Proxy: p,
-		CheckOnly: b.engine.checkOnly, Reload: b.reloads.files, Reloaded: b.reloaded, Log: b.log,
+		CheckOnly: b.engine.checkOnly, Reload: b.reloads.files, Reloaded: b.reloaded, Consumers: b.consumers, Log: b.log,
 	})
 	b.warn(report)
 	if b.engine.checkOnly {
@@ -110,6 +111,14 @@ func (b *builtinRun) serveRegion(ctx context.Context, region *standalone.Region,
 	}
 	stopRegion()
 	return cmp.Or(err, <-ended)
+}
+
+// consumers implements standalone.Config.Consumers.
+func (b *builtinRun) consumers() []*pb.Consumer {
+	if c := b.controls.Load(); c != nil {
+		return (*c).Consumers()
+	}
+	return nil
 }
 
 // fallBack implements proxy.Config.FallBack.

@@ -52,7 +52,9 @@ type Config struct {
 	Reload <-chan struct{}
 	// Reloaded is called after each reload. After an error, the previous configuration is still served.
 	Reloaded func(Report, error)
-	Log      *slog.Logger
+	// Consumers, if set, returns those that the proxy has at the moment.
+	Consumers func() []*pb.Consumer
+	Log       *slog.Logger
 }
 
 // Report describes a valid version of the files.

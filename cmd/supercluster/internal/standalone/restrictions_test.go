@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"context"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"log/slog"
@@ -10,13 +11,15 @@ import (
 	"strings"
 	"testing"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
 
-// servedDuring returns the listeners and routes of each state through which a reload leads the proxy.
-func servedDuring(t *testing.T, before, after string) string {
+// servedDuring returns the description and the routes of each state through which a reload leads the proxy.
+func servedDuring(t *testing.T, before, after string, describe func(*registry.View, *pb.Gateway) []string) string {
 	path, in := filepath.Join(t.TempDir(), "lb.yaml"), registry.NamespaceOf("", "")
 	write(t, path, before)
 	r, _, err := New(Config{
@@ -34,10 +37,7 @@ func servedDuring(t *testing.T, before, after string) string {
 	note := func() {
 		v := r.store.served.View()
 		g, _ := v.Gateway(registry.GatewayKey{NamespaceKey: in, Name: "edge"})
-		var words []string
-		for _, l := range g.Message.GetListeners() {
-			words = append(words, fmt.Sprint(l.GetName(), l.GetAllowClients(), l.GetDenyClients()))
-		}
+		words := describe(v, g.Message)
 		for route := range v.Routes(in.Tenant, in.Namespace) {
 			words = append(words, route.Key.Name)
 		}
@@ -46,34 +46,145 @@ func servedDuring(t *testing.T, before, after string) string {
 	r.store.complete = func(_ *configuration, rec record.Record) record.Record { note(); return rec }
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // there is no proxy to wait for
-	if report := r.apply(ctx); report.Changed != 2 && report.Changed != 3 {
-		t.Errorf("%d records changed, want two routes and at most the gateway", report.Changed)
+	if want, report := len(r.store.differences(r.current)), r.apply(ctx); report.Changed != want {
+		t.Errorf("%d records changed, want %d", report.Changed, want)
 	}
 	note()
 	return strings.Join(slices.Compact(states)[1:], ", ")
 }
 
+func edgeFile(route string, listeners ...string) string {
+	return "- {kind: route, name: " + route + ", hosts: [a.example], answer: {status: 200}}\n" +
+		"- {kind: gateway, name: edge, listeners: [{name: web, port: 8080" + strings.Join(listeners, "}, {") + "}]}\n"
+}
+
+// expectStates checks rows of the old files, the new files and the states in between.
+func expectStates(t *testing.T, describe func(*registry.View, *pb.Gateway) []string, rows [][3]string) {
+	for i, tt := range rows {
+		if got := servedDuring(t, tt[0], tt[1], describe); got != tt[2] {
+			t.Errorf("row %d: got %s, want %s", i, got, tt[2])
+		}
+	}
+}
+
 func TestReload_RestrictsListenersFirst(t *testing.T) {
-	file := func(route string, listeners ...string) string {
-		return "- {kind: route, name: " + route + ", hosts: [a.example], answer: {status: 200}}\n" +
-			"- {kind: gateway, name: edge, listeners: [{name: web, port: 8080" + strings.Join(listeners, "}, {") + "}]}\n"
+	describe := func(_ *registry.View, g *pb.Gateway) (words []string) {
+		for _, l := range g.GetListeners() {
+			words = append(words, fmt.Sprint(l.GetName(), l.GetAllowClients(), l.GetDenyClients()))
+		}
+		return words
 	}
 	const inside, outside, second = ", allow_clients: [10.0.0.0/8]", ", deny_clients: [192.0.2.0/24]", "name: open, port: 8081"
-	for _, tt := range [][3]string{
-		{file("a", ""), file("b", ""), "web[] [] b"},
-		{file("a", ""), file("b", inside), "web[10.0.0.0/8] [] a, web[10.0.0.0/8] [] b"},
-		{file("a", inside), file("b", ""), "web[10.0.0.0/8] [] b, web[] [] b"},
-		{file("a", ", allow_clients: [10.1.0.0/16]"), file("b", inside), "web[10.1.0.0/16] [] b, web[10.0.0.0/8] [] b"},
+	expectStates(t, describe, [][3]string{
+		{edgeFile("a", ""), edgeFile("b", ""), "web[] [] b"},
+		{edgeFile("a", ""), edgeFile("b", inside), "web[10.0.0.0/8] [] a, web[10.0.0.0/8] [] b"},
+		{edgeFile("a", inside), edgeFile("b", ""), "web[10.0.0.0/8] [] b, web[] [] b"},
+		{edgeFile("a", ", allow_clients: [10.1.0.0/16]"), edgeFile("b", inside), "web[10.1.0.0/16] [] b, web[10.0.0.0/8] [] b"},
 		{
-			file("a", outside), file("b", inside),
+			edgeFile("a", outside), edgeFile("b", inside),
 			"web[10.0.0.0/8] [192.0.2.0/24] a, web[10.0.0.0/8] [192.0.2.0/24] b, web[10.0.0.0/8] [] b",
 		},
-		{file("a", ", address: 127.0.0.1"), file("b", ", address: '::1'"+inside), "web[10.0.0.0/8] [] a, web[10.0.0.0/8] [] b"},
-		{file("a", "", second), file("b", ""), "web[] [] a, web[] [] b"},
-		{file("a", ""), file("b", "", second), "web[] [] b, web[] [] open[] [] b"},
-	} {
-		if got := servedDuring(t, tt[0], tt[1]); got != tt[2] {
-			t.Errorf("from\n%sto\n%sgot %s, want %s", tt[0], tt[1], got, tt[2])
+		{edgeFile("a", ", address: 127.0.0.1"), edgeFile("b", ", address: '::1'"+inside), "web[10.0.0.0/8] [] a, web[10.0.0.0/8] [] b"},
+		{edgeFile("a", "", second), edgeFile("b", ""), "web[] [] a, web[] [] b"},
+		{edgeFile("a", ""), edgeFile("b", "", second), "web[] [] b, web[] [] open[] [] b"},
+	})
+}
+
+func TestReload_ClosesListenersThatCannotBeRestricted(t *testing.T) {
+	site := filepath.Join(t.TempDir(), "site")
+	testca.Write(site, testca.New().Issue(testca.Names("a.example")))
+	cas := map[string]string{}
+	for _, name := range []string{"X", "Y"} {
+		cas[name] = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: testca.New().Issue().Certificate[0]}))
+	}
+	describe := func(_ *registry.View, g *pb.Gateway) (words []string) {
+		for _, l := range g.GetListeners() {
+			word := strings.ToLower(strings.TrimPrefix(l.GetProtocol().String(), "LISTENER_PROTOCOL_"))
+			for _, name := range []string{"X", "Y"} {
+				if strings.Contains(l.GetClients().GetCa()+l.GetClientCas()["a.example"], strings.TrimSpace(cas[name])) {
+					word += name
+				}
+			}
+			if slices.Equal(l.GetDenyClients(), []string{"0.0.0.0/0", "::/0"}) {
+				word = "closed"
+			}
+			words = append(words, word)
 		}
+		return words
+	}
+	https := fmt.Sprintf(", protocol: https, certificates: [{certificate: %s.pem, key: %[1]s.key}]", site)
+	named := func(ca string) string {
+		return https + fmt.Sprintf(", separate_hosts: [a.example], client_cas: {a.example: %q}", ca)
+	}
+	all := func(ca string) string { return https + fmt.Sprintf(", clients: {ca: %q}", ca) }
+	x, y := cas["X"], cas["Y"]
+	expectStates(t, describe, [][3]string{
+		{edgeFile("a", ""), edgeFile("b", https), "closed a, closed b, https b"},
+		{edgeFile("a", ""), edgeFile("b", ", protocol: udp, forward: [{service: dns}]"), "closed a, udp b"},
+		{edgeFile("a", ""), edgeFile("b", ", proxy_protocol: true"), "closed a, closed b, http b"},
+		{edgeFile("a", ", allow_clients: [10.0.0.0/8]"), edgeFile("b", ", allow_clients: [192.0.2.0/24]"), "closed a, closed b, http b"},
+		{edgeFile("a", ""), strings.Replace(edgeFile("b", https), "web, port: 8080", "tls, port: 8443", 1), "closed a, closed b, https b"},
+		{edgeFile("a", named(x)), edgeFile("b", named(y)), "https a, https b, httpsY b"},
+		{edgeFile("a", named(x)), edgeFile("b", named(x+y)), "httpsX b, httpsXY b"},
+		{edgeFile("a", named(x+y)), edgeFile("b", named(y)), "httpsY a, httpsY b"},
+		{edgeFile("a", named(x)), edgeFile("b", all(x)), "closed a, closed b, httpsX b"},
+		{edgeFile("a", all(x)), edgeFile("b", all(y)), "closed a, closed b, httpsY b"},
+		{edgeFile("a", all(x)), edgeFile("b", all(x+y)), "httpsX b, httpsXY b"},
+		// Nothing needs an order while the routes stay the same.
+		{edgeFile("a", ""), edgeFile("a", https), "https a"},
+		{edgeFile("a", all(x)), edgeFile("a", all(y)), "httpsY a"},
+	})
+}
+
+func withKeys(name, settings string, keys ...string) string {
+	for i, key := range keys {
+		keys[i] = fmt.Sprintf("{name: %s, hash: '%s'}", key, registry.HashKey(key))
+	}
+	return fmt.Sprintf("- {kind: consumer, name: %s, keys: [%s]%s}\n", name, strings.Join(keys, ", "), settings)
+}
+
+func TestReload_RevokesCredentialsFirst(t *testing.T) {
+	describe := func(v *registry.View, _ *pb.Gateway) (words []string) {
+		for c := range v.Consumers(registry.NamespaceOf("", "")) {
+			for _, key := range c.Message.GetKeys() {
+				if !c.Message.GetDisabled() && key.GetExpires() == nil {
+					words = append(words, key.GetName()+c.Message.GetPlan())
+				}
+			}
+			if hash := c.Message.GetPasswordHash(); hash != "" {
+				words = append(words, hash[len(hash)-2:])
+			}
+		}
+		return words
+	}
+	password := func(end string) string { return ", password_hash: '$2a$04$" + strings.Repeat(".", 51) + end + "'" }
+	a, b, one := edgeFile("a", ""), edgeFile("b", ""), withKeys("ann", "", "k1")
+	expiring := strings.Replace(one, "name: k1", "name: k1, expires: '2020-01-01T00:00:00Z'", 1)
+	expectStates(t, describe, [][3]string{
+		{a + one, b + one, "k1 b"},
+		{a + one, b, "a, b"},
+		{a, b + one, "b, k1 b"},
+		{a + one, b + withKeys("bob", "", "k1"), "a, b, k1 b"},
+		{a + withKeys("ann", "", "k1", "k2"), b + withKeys("ann", "", "k2", "k3"), "k2 a, k2 b, k2 k3 b"},
+		{a + one, b + withKeys("ann", ", disabled: true", "k1"), "a, b"},
+		{a + withKeys("ann", ", disabled: true", "k1"), b + one, "b, k1 b"},
+		{a + one, b + expiring, "a, b"},
+		{a + one, b + withKeys("ann", ", plan: gold", "k1"), "a, b, k1gold b"},
+		{a + withKeys("ann", password("p1"), "k1"), b + withKeys("ann", password("p2"), "k1"), "k1 a, k1 b, k1 p2 b"},
+		{a + one, a + withKeys("ann", ", plan: gold", "k2"), "k2gold a"},
+	})
+}
+
+func TestReload_AwaitsTheConsumersOfTheProxy(t *testing.T) {
+	calls := 0
+	r := &Region{store: newStore(), cfg: Config{Consumers: func() []*pb.Consumer {
+		if calls++; calls < 3 {
+			return []*pb.Consumer{{Name: "revoked"}}
+		}
+		return nil
+	}}}
+	r.awaitConsumers(t.Context())
+	if calls != 3 {
+		t.Errorf("the wait ended after %d calls, want 3", calls)
 	}
 }

@@ -69,6 +69,24 @@ func (s *store) replace(next *configuration, keep func(record.Key) bool) (change
 	return len(events), kept
 }
 
+// differences returns the keys of the records that replace would write or could delete.
+func (s *store) differences(next *configuration) map[record.Key]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	keys := map[record.Key]bool{}
+	for key := range s.records {
+		if !next.partial && key.Kind != record.KindACMEChallenge && key.Kind != record.KindCheckStatus && !next.keys[key] {
+			keys[key] = true
+		}
+	}
+	for _, r := range next.ordered {
+		if old, ok := s.records[r.Key]; !ok || !bytes.Equal(old.Value, r.Value) {
+			keys[r.Key] = true
+		}
+	}
+	return keys
+}
+
 // continues reports whether a record of the previous view is still valid. A check that probes something else is a new
 // check, and has no status.
 func (c *configuration) continues(previous *registry.View, key record.Key) bool {

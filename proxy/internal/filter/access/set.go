@@ -81,6 +81,9 @@ func (s *Set) Run(ctx context.Context) error {
 // Settled waits briefly for the consumers that the current routes need.
 func (s *Set) Settled(ctx context.Context) { s.consumers.settled(ctx) }
 
+// Consumers returns those whose credentials the proxy knows.
+func (s *Set) Consumers() []*pb.Consumer { return s.auth.Snapshot().GetUpdate().GetConsumers() }
+
 // Check is a filter.Builder.
 func (s *Set) Check(p *pb.BuiltinPolicies, scope *filter.Scope) (filter.Filter, error) {
 	var levels []*level
