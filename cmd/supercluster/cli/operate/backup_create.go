@@ -55,7 +55,7 @@ copies elsewhere.`,
 	out := cmd.Flags().String("out", "", "directory (created if missing) or bucket for the backup, or - for standard output")
 	dataDir := cmd.Flags().String("data-dir", "", "read this data directory of a stopped node; requires --level local")
 	group := cmd.Flags().Bool("group", false, "back up the group that stores the surviving namespaces, instead of the region")
-	keys := cmd.Flags().StringArray("recipient", nil, "encrypt the backup for this age public key, as printed by backup keygen; can be repeated")
+	keys := cmd.Flags().StringArray("recipient", nil, "age public key to encrypt the backup for; can be repeated")
 	bucket := BackupSourceFlags(cmd, a.Getenv, false)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *out == "" {
