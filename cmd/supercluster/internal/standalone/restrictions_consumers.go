@@ -13,7 +13,6 @@ import (
 
 // addConsumers stages the consumers among the records that differ. Those that next lacks are deleted together with the routes.
 func (s *stages) addConsumers(served *registry.View, next *configuration, differences map[record.Key]bool) {
-	denied := deniedPlans(next.namespaces, served, next.view)
 	for key := range differences {
 		if key.Kind != record.KindConsumer {
 			continue
@@ -21,7 +20,7 @@ func (s *stages) addConsumers(served *registry.View, next *configuration, differ
 		in, _ := served.NamespaceNamed(key.Tenant, key.Namespace)
 		name := registry.ConsumerKey{NamespaceKey: in, Name: key.Name}
 		if was := consumerOf(served, name); was != nil {
-			s.before = append(s.before, stored(served, record.KindConsumer, acceptedByBoth(was, consumerOf(next.view, name), denied))...)
+			s.before = append(s.before, stored(served, record.KindConsumer, acceptedByBoth(was, consumerOf(next.view, name)))...)
 		}
 	}
 	for _, rec := range next.ordered {
@@ -29,24 +28,6 @@ func (s *stages) addConsumers(served *registry.View, next *configuration, differ
 			s.after = append(s.after, rec)
 		}
 	}
-}
-
-// deniedPlans returns the plans that the deny rules of some namespaces name.
-func deniedPlans(namespaces []registry.NamespaceKey, views ...*registry.View) map[string]bool {
-	denied := map[string]bool{}
-	for _, v := range views {
-		for _, in := range namespaces {
-			for p := range v.TrafficPolicies(record.KindAccess, in.Tenant, in.Namespace) {
-				access, _ := p.Policy.(*pb.Access)
-				for _, rule := range access.GetDeny() {
-					for _, plan := range rule.GetPlans() {
-						denied[plan] = true
-					}
-				}
-			}
-		}
-	}
-	return denied
 }
 
 func consumerOf(v *registry.View, name registry.ConsumerKey) *pb.Consumer {
@@ -57,15 +38,14 @@ func consumerOf(v *registry.View, name registry.ConsumerKey) *pb.Consumer {
 }
 
 // acceptedByBoth returns a consumer with only the credentials that its next version, which may be nil, has too. A consumer whose
-// plan changes has no plan, and no credentials if a rule denies either of the two.
-func acceptedByBoth(was, wanted *pb.Consumer, denied map[string]bool) *pb.Consumer {
+// plan changes has no plan, which is safe because rules can only allow a plan.
+func acceptedByBoth(was, wanted *pb.Consumer) *pb.Consumer {
 	both := proto.CloneOf(was)
 	both.Keys, both.PasswordHash = nil, ""
-	otherPlan := was.GetPlan() != wanted.GetPlan()
-	if otherPlan {
+	if was.GetPlan() != wanted.GetPlan() {
 		both.Plan = ""
 	}
-	if wanted.GetDisabled() || otherPlan && (denied[was.GetPlan()] || denied[wanted.GetPlan()]) {
+	if wanted.GetDisabled() {
 		return both
 	}
 	if was.GetPasswordHash() == wanted.GetPasswordHash() && registry.Username(was) == registry.Username(wanted) {

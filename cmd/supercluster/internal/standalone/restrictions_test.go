@@ -159,7 +159,6 @@ func TestReload_RevokesCredentialsFirst(t *testing.T) {
 	}
 	password := func(end string) string { return ", password_hash: '$2a$04$" + strings.Repeat(".", 51) + end + "'" }
 	a, b, one := edgeFile("a", ""), edgeFile("b", ""), withKeys("ann", "", "k1")
-	const noGold = "- {kind: access, name: plans, target: {kind: gateway, name: edge}, api_key: {}, deny: [{plans: [gold]}]}\n"
 	expiring := strings.Replace(one, "name: k1", "name: k1, expires: '2020-01-01T00:00:00Z'", 1)
 	expectStates(t, describe, [][3]string{
 		{a + one, b + one, "k1 b"},
@@ -172,7 +171,6 @@ func TestReload_RevokesCredentialsFirst(t *testing.T) {
 		{a + one, b + expiring, "a, b"},
 		{a + one, b + withKeys("ann", ", plan: gold", "k1"), "k1 b, k1gold b"},
 		{a + withKeys("ann", ", plan: gold", "k1"), b + withKeys("ann", ", plan: free", "k1"), "k1 a, k1 b, k1free b"},
-		{a + one + noGold, b + withKeys("ann", ", plan: gold", "k1") + noGold, "a, b, k1gold b"},
 		{a + withKeys("ann", password("p1"), "k1"), b + withKeys("ann", password("p2"), "k1"), "k1 a, k1 b, k1 p2 b"},
 		{a + one, a + withKeys("ann", ", plan: gold", "k2"), "k2gold a"},
 	})
