@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/adoption"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -132,7 +133,7 @@ func TestRestored_ChannelsFromBeforeTheFirstPeer(t *testing.T) {
 	}
 }
 
-// No peer has channel 2, so a first channel keeps that ID. It would export what channel 5 omits, which the operator must accept.
+// No peer has channel 2, so a first channel keeps that ID. It must not export what channel 5 omits.
 func TestRestored_FirstChannelThatNoPeerHas(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 40*time.Millisecond)
@@ -160,7 +161,7 @@ func TestRestored_FirstChannelThatNoPeerHas(t *testing.T) {
 		a.knows(b)
 		w.until(15*time.Second, "it has its first channels", func() bool { return len(a.ownChannels()) == 4 })
 		w.isolate(a, false)
-		a.staysFenced("channel 2: no peer has it, and it exports all records of class endpoints")
+		a.staysFenced("channel 2: no peer has it")
 		a.acceptsLoss()
 		if got := a.config(); len(got) != 1 {
 			t.Errorf("the records are %v", got)
@@ -168,26 +169,100 @@ func TestRestored_FirstChannelThatNoPeerHas(t *testing.T) {
 	})
 }
 
-// No peer has the only config channel, so nothing shows that it was restricted, except that the control channel has another ID.
-func TestRestored_OnlyChannelOfItsClassIsLost(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t, 40*time.Millisecond)
-		defer w.close()
-		a, b := w.region("alpha"), w.region("beta")
-		a.reachCurrentLevel()
-		b.reachCurrentLevel()
-		doc := record.Channel{Class: record.ClassConfig, Name: "hidden", Projection: record.ProjectionFull, Audience: [][16]byte{{9}}}
+// isBlockedBy waits until the healing reports an obstacle.
+func (s *site) isBlockedBy(why string) {
+	s.w.t.Helper()
+	s.w.until(time.Minute, why, func() bool {
+		return slices.ContainsFunc(s.status().GetRecovery().GetObstacles(), func(p *pb.FederationProblem) bool {
+			return strings.Contains(p.GetSummary(), why)
+		})
+	})
+}
+
+// withHiddenConfig makes a region whose only config channel is for no peer, after the channels of some other classes.
+func (w *world) withHiddenConfig(before ...record.Class) *site {
+	a := w.region("alpha")
+	a.reachCurrentLevel()
+	for _, class := range append(before, record.ClassConfig) {
+		doc := record.Channel{Class: class, Name: record.FirstChannel, Projection: record.ProjectionFull}
+		if class == record.ClassConfig {
+			doc.Audience = [][16]byte{{9}}
+		}
 		a.do(record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: doc}})
-		w.mesh(a, b)
-		a.federate(a)
-		b.federate(a)
+	}
+	return a
+}
+
+// No peer has the only config channel. Its replacement exports nothing until the operator defines it.
+func TestRestored_OnlyChannelOfItsClassIsLost(t *testing.T) {
+	for id, before := range map[uint32][]record.Class{1: nil, 2: {record.ClassControl}} {
+		t.Run(fmt.Sprint(id), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				w := newWorld(t, 40*time.Millisecond)
+				defer w.close()
+				a, b := w.withHiddenConfig(before...), w.region("beta")
+				b.reachCurrentLevel()
+				w.mesh(a, b)
+				a.federate(a)
+				b.federate(a)
+				a.put(instance("web/1"), "old")
+				w.until(15*time.Second, "beta has it", func() bool { return b.has(a, instance("web/1"), "old") })
+				a.settles()
+				a.startsEmpty()
+				w.isolate(a, false)
+				a.rejoins(b)
+				if a.status().GetFence() != pb.Fence_FENCE_HEALING {
+					t.Error("it can offer its new channels before the fence")
+				}
+				a.isBlockedBy(fmt.Sprintf("channel %d: no peer has it", id))
+				w.isolate(a, true) // what the peers have returned still counts
+				a.isBlockedBy("beta has not responded")
+				a.acceptsLoss()
+				w.isolate(a, false)
+				lost := strings.Join(a.status().GetHealing().GetLost(), "\n")
+				if strings.Count(lost, "exports nothing") != 1 || !strings.Contains(lost, "channel put all --class config") {
+					t.Errorf("lost %q", lost)
+				}
+
+				a.put(config("private/1"), "new")
+				a.put(config("app/1"), "new")
+				a.put(instance("web/1"), "new")
+				w.until(time.Minute, "beta follows", func() bool { return b.has(a, instance("web/1"), "new") && b.behind(a) == "" })
+				if _, found := b.of(a, config("private/1")); found {
+					t.Error("beta has what was never offered to it")
+				}
+				a.offers(id, "all", "app/")
+				w.until(20*time.Second, "the channel is defined", func() bool { return b.has(a, config("app/1"), "new") })
+				w.verify()
+			})
+		})
+	}
+}
+
+// The only region in the audience returns after the fence. It keeps its copy, which is the last one.
+func TestRestored_AudienceOfALostChannelReturns(t *testing.T) {
+	withRecovery(t, func(t *testing.T, w *world, a, b, c *site) {
+		copied := a.store.pin()
+		a.offers(uint32(record.ClassConfig), "all", "app/", "gamma")
+		a.put(config("app/1"), "last")
 		a.put(instance("web/1"), "old")
-		w.until(15*time.Second, "beta has it", func() bool { return b.has(a, instance("web/1"), "old") })
+		w.until(20*time.Second, "only gamma has the channel", func() bool {
+			return c.has(a, config("app/1"), "last") && b.has(a, instance("web/1"), "old") && len(b.shown(a)) == 1
+		})
 		a.settles()
-		a.startsEmpty()
-		a.knows(b)
-		w.until(15*time.Second, "it has its first channels", func() bool { return len(a.ownChannels()) == 4 })
+		a.comesBack(copied)
+		w.heal(a, b)
+		a.isBlockedBy("channel 2: no peer has it")
+		a.acceptsLoss()
+		a.put(instance("web/1"), "new")
 		w.isolate(a, false)
-		a.staysFenced("channel 1: no peer has it, and it exports all records of class config")
+		w.until(time.Minute, "gamma has set it aside", func() bool {
+			all, _, err := c.fed().Adopter().Superseded(defaultSpace, "")
+			return err == nil && slices.ContainsFunc(all, func(s adoption.Superseded) bool { return string(s.Kept.Value) == "last" })
+		})
+		w.until(time.Minute, "beta follows", func() bool { return b.has(a, instance("web/1"), "new") && b.behind(a) == "" })
+		if got := b.shown(a); len(got) != 1 || len(a.config()) == 0 {
+			t.Errorf("beta has %v of %v", got, a.config())
+		}
 	})
 }

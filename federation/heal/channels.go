@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"supercluster/federation/local"
+	"supercluster/federation/peering"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -63,46 +64,99 @@ func (h *healing) documents(ctx context.Context, found map[uint32][]source) (all
 			h.bringBackDocument(ctx, doc)
 		}
 	}
-	h.reportUnconfirmed(all, found)
+	for _, c := range all {
+		if doc := newestDocument(found[c.ID]); doc != nil && !c.YieldsTo(doc) && !slices.Contains(h.Confirmed, c.ID) {
+			h.Confirmed = append(h.Confirmed, c.ID)
+		}
+	}
 	return all, nil
 }
 
-// reportUnconfirmed blocks the healing for a first channel that no peer has, if it may export more than the lost channels did.
-func (h *healing) reportUnconfirmed(all []record.Channel, found map[uint32][]source) {
-	// The control channel has the first ID unless an operator has created a channel before it.
-	renumbered := slices.ContainsFunc(all, func(d record.Channel) bool {
-		return d.Class == record.ClassControl && d.Unedited() && d.ID != 1 && len(found[d.ID]) > 0
-	})
-	for _, c := range all {
-		narrower := func(d record.Channel) bool { return d.Class == c.Class && !d.Unedited() && len(found[d.ID]) > 0 }
-		if c.Unedited() && len(found[c.ID]) == 0 && (renumbered || slices.ContainsFunc(all, narrower)) {
-			h.lostChannel(c.ID, fmt.Sprintf("no peer has it, and it exports all records of class %s when the fence ends; "+
-				"then restrict it with `supercluster federation channel put`", c.Class.Name()))
-		}
+// undefined is the selector of a channel that waits for an operator. No namespace can have that name. An audience would not do,
+// because a peer that is left out discards its copy, which may be the last one.
+var undefined = record.Selector{{Namespace: "_undefined"}}
+
+// unconfirmed returns the channels that offer their whole class to every peer, but that no peer has returned. The peers have other
+// channels, so these may stand for lost ones with an audience.
+func (h *healing) unconfirmed() (all []record.Channel, level uint32, err error) {
+	if len(h.Confirmed) == 0 || h.f.here.Identity.Group != nil { // nobody can edit the channels of a group
+		return nil, 0, nil
 	}
+	onlyGroups := true // they import no endpoints
+	for peer, responded := range h.Asked {
+		id, _ := peering.ParseID(peer)
+		onlyGroups = onlyGroups && (!responded || h.f.peers.IsGroup(id))
+	}
+	all, level, err = h.ownChannels()
+	return slices.DeleteFunc(all, func(c record.Channel) bool {
+		return !c.Unedited() || slices.Contains(h.Confirmed, c.ID) || onlyGroups && c.Class >= record.ClassEndpoints
+	}), level, err
 }
 
-// replaceFirstChannels writes back the documents whose IDs this region has since given to its first channels, and returns all channels.
-func (h *healing) replaceFirstChannels(ctx context.Context, found map[uint32][]source) (all []record.Channel, err error) {
-	var level uint32
-	read := func(r state.Reader) (err error) {
+// reportUnconfirmed blocks the healing for each unconfirmed channel.
+func (h *healing) reportUnconfirmed() error {
+	all, _, err := h.unconfirmed()
+	for _, c := range all {
+		h.blocked("", reviewLoss, "channel %d: no peer has it, so it may have been restricted; after `supercluster region unfence`, %s",
+			c.ID, untilDefined(&c))
+	}
+	return err
+}
+
+func untilDefined(c *record.Channel) string {
+	return fmt.Sprintf("it exports nothing until you define it with `supercluster federation channel put %s --class %s`",
+		c.Name, c.Class.Name())
+}
+
+// closeUnconfirmed makes the unconfirmed channels export nothing. They no longer yield to a peer's document then, so it is called last.
+func (h *healing) closeUnconfirmed(ctx context.Context) error {
+	all, level, err := h.unconfirmed()
+	for i := 0; err == nil && i < len(all); i++ {
+		all[i].Selector = undefined
+		// A channel that yields to a document of its own generation is emptied. Otherwise, only the next backfill removes its records.
+		if level < record.LevelSurvival {
+			all[i].Generation++
+		}
+		err = h.writeDocument(ctx, &all[i])
+	}
+	return err
+}
+
+// ownChannels returns the channels of this region and its feature level.
+func (h *healing) ownChannels() (all []record.Channel, level uint32, err error) {
+	err = h.f.here.Read(func(r state.Reader) (err error) {
 		if level, err = state.AppliedLevel(r); err == nil {
 			all, err = state.Channels(r)
 		}
 		return err
-	}
-	err = h.f.here.Read(read)
+	})
+	return all, level, err
+}
+
+// replaceFirstChannels writes back the documents whose IDs this region has since given to its first channels, and returns all channels.
+func (h *healing) replaceFirstChannels(ctx context.Context, found map[uint32][]source) (all []record.Channel, err error) {
+	all, level, err := h.ownChannels()
 	for i := 0; err == nil && level >= record.LevelSurvival && i < len(all); i++ {
 		if doc := newestDocument(found[all[i].ID]); doc != nil && all[i].YieldsTo(doc) && h.bringBackDocument(ctx, doc) {
-			err = h.f.here.Read(read) // another channel may have changed its class
+			all, _, err = h.ownChannels() // another channel may have changed its class
 		}
 	}
 	return all, err
 }
 
+// writeDocument writes a document with its generation. Each operation empties only a part of a channel that yields to it.
+func (h *healing) writeDocument(ctx context.Context, doc *record.Channel) error {
+	op := record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: *doc, Writer: h.writer()}}
+	for {
+		if r, err := h.f.here.Propose(ctx, op); err != nil || r.ID != 0 {
+			return err
+		}
+	}
+}
+
 // bringBackDocument writes a document, and reports whether that succeeded.
 func (h *healing) bringBackDocument(ctx context.Context, doc *record.Channel) bool {
-	_, err := h.f.here.Propose(ctx, record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: *doc, Writer: h.writer()}})
+	err := h.writeDocument(ctx, doc)
 	if err != nil && !local.TooLate(err) { // a conflict means that an earlier attempt succeeded
 		h.lostChannel(doc.ID, fmt.Sprintf("%s of class %s could not be recreated: %v", doc.Name, doc.Class.Name(), err))
 		return false
@@ -116,10 +170,13 @@ func (h *healing) lostChannel(id uint32, why string) {
 	h.blocked("", reviewLoss, "channel %d: %s", id, why)
 }
 
-// channelLosses returns the lines of the report about channels that did not exist in the restored data.
+// channelLosses returns the lines of the report about channels that did not exist in the restored data, or are undefined.
 func (h *healing) channelLosses(r state.Reader) (lines []string, err error) {
 	all, err := state.Channels(r)
 	for _, c := range all {
+		if slices.Equal(c.Selector, undefined) {
+			lines = append(lines, fmt.Sprintf("the definition of channel %d: %s", c.ID, untilDefined(&c)))
+		}
 		if slices.Contains(h.Recreated, c.ID) {
 			lines = append(lines, fmt.Sprintf("channel %d, %s of class %s, is newer than the state that this region started from: records deleted since then that were in no other channel have reappeared",
 				c.ID, c.Name, c.Class.Name()))

@@ -183,6 +183,9 @@ func (h *healing) finish(ctx context.Context, mint record.Mint) (uint64, error) 
 	f, report := h.f, h.Report
 	ctx, done := context.WithTimeout(context.WithoutCancel(ctx), rpc.Timeout)
 	defer done()
+	if err := h.closeUnconfirmed(ctx); err != nil {
+		return 0, err
+	}
 	if err := h.nameLosses(); err != nil {
 		return 0, err
 	}

@@ -1,6 +1,7 @@
 package heal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,8 +41,8 @@ func (h *healing) round(ctx context.Context) (complete bool, err error) {
 			}
 		}
 	}
-	if ctx.Err() != nil {
-		return false, ctx.Err()
+	if err := cmp.Or(ctx.Err(), h.reportUnconfirmed()); err != nil {
+		return false, err
 	}
 	if h.Status = h.found; more {
 		h.Status = nil // an operator must not accept the loss of records that are about to be written

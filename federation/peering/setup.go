@@ -56,18 +56,22 @@ func (g *Registry) RecoverPeer(ctx context.Context, id [16]byte, want *pb.PeerSe
 	return err
 }
 
-// importedHead returns the head of a region's first channel, which shows the region whether it has
-// lost its data, or nil.
-func (a *Admission) importedHead(region [16]byte) []byte {
-	var channel record.FeedState
+// importedHead returns the head of a region's first channel that has had a record here, or nil. It shows the region whether it has
+// lost its data, before it offers new channels under the IDs of lost ones.
+func (a *Admission) importedHead(region [16]byte) (head []byte) {
 	_ = a.here.Read(func(r state.Reader) error { // without it, the region learns the same from the first offers
 		alias, _, found, err := state.FindRegion(r, region)
-		if found {
-			channel, _, err = state.FeedStateOf(r, alias, 1)
+		if !found {
+			return err
 		}
-		return err
+		return state.EachFeedState(r, alias, func(_ uint32, s *record.FeedState) error {
+			if len(head) == 0 && (s.Position.Sequence > 0 || s.Position.Incarnation > 1) {
+				head = bytes.Clone(s.Head)
+			}
+			return nil
+		})
 	})
-	return channel.Head
+	return head
 }
 
 func (a *Admission) judge(ctx context.Context, head []byte) {

@@ -39,7 +39,8 @@ func (m *machine) restoreChannel(f *federation, op *record.Op, r *record.Result)
 
 // vacateChannel empties the channel at an index for a document to which it yields. If the region has created another channel for
 // the document's class, that one takes the class that is given up, so that no channel is left to export what the document omits.
-// If the peers have that one too, it yields to their document in turn.
+// If the peers have that one too, it yields to their document in turn. While records remain, the result has no ID, and the
+// operation must be repeated.
 func (m *machine) vacateChannel(f *federation, at int, doc *record.Channel, r *record.Result) (ok bool, err error) {
 	c := &f.channels[at]
 	vacated := []*ownChannel{c}
@@ -56,33 +57,47 @@ func (m *machine) vacateChannel(f *federation, at int, doc *record.Channel, r *r
 	if !validChannel(doc, f, r) {
 		return false, nil
 	}
-	for _, other := range vacated[1:] {
-		other.doc.Class = c.doc.Class
-		other.startBackfill()
-	}
 	for _, c := range vacated {
-		if err := m.emptyChannel(c); err != nil {
+		if empty, err := m.emptyChannel(c); !empty {
 			return false, err
 		}
+	}
+	for _, other := range vacated[1:] {
+		other.doc.Class = c.doc.Class
+	}
+	for _, c := range vacated {
+		c.state.Revision = 0
+		c.startBackfill()
 	}
 	return true, nil
 }
 
-// emptyChannel removes all records from a channel without a feed record. Only a fenced region may do that, because peers then
-// take a snapshot of its next incarnation.
-func (m *machine) emptyChannel(c *ownChannel) error {
+// maxEmptied bounds the records that one operation removes from a channel.
+const maxEmptied = 1024
+
+// emptyChannel removes records from a channel without a feed record, and reports whether none is left. Only a fenced region may do
+// that, because peers then take a snapshot of its next incarnation. That also backfills the channel, in case it is never replaced.
+func (m *machine) emptyChannel(c *ownChannel) (empty bool, err error) {
 	from := record.AppendExportedKey(nil, c.doc.ID, nil)
-	c.state.Digest, c.state.Records, c.state.Revision = record.Digest{}, 0, 0
-	for to := record.PrefixSuccessor(bytes.Clone(from)); ; {
-		key, _, found, err := m.kv.First(from, to)
+	to := record.PrefixSuccessor(bytes.Clone(from))
+	c.state.Step, c.state.Backfilling, c.state.Next, c.dirty = 0, false, nil, true
+	for range maxEmptied {
+		key, value, found, err := m.kv.First(from, to)
 		if err != nil || !found {
-			return err
+			return err == nil, err
 		}
+		row, err := record.DecodeExported(value)
+		if err != nil {
+			return false, err
+		}
+		c.state.Digest.Remove(row.Element)
+		c.state.Records--
 		from = bytes.Clone(key)
 		if err := m.kv.Delete(from); err != nil {
-			return err
+			return false, err
 		}
 	}
+	return false, nil
 }
 
 // canRestoreChannel checks a document from a peer against the region's channels. at is the index of the channel, or

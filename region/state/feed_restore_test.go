@@ -1,6 +1,7 @@
 package state_test
 
 import (
+	"fmt"
 	"testing"
 
 	"supercluster/region/record"
@@ -54,4 +55,41 @@ func documentHistory(t *testing.T) *replica {
 	}
 	checkFeed(t, w)
 	return w
+}
+
+// A large channel that yields to a document is emptied in steps. If they stop, the next incarnation fills it again.
+func TestSetChannel_EmptiesInSteps(t *testing.T) {
+	const records = 1100
+	for _, finished := range []bool{true, false} {
+		w := newWorld(t)
+		w.ok(t, "identity 1 dc1")
+		w.offers(t)
+		for i := range records {
+			w.ok(t, fmt.Sprintf("put config:app/%d 1", i))
+		}
+		w.apply(t, &record.Entry{Level: record.LevelSurvival})
+		proof := record.FeedHead{Region: regionID(1), Channel: 9, Position: record.FeedPosition{Incarnation: 1, Sequence: 5}}
+		w.take(t, fence(record.FenceHealing, proof))
+		op := record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: record.Channel{
+			ID: 2, Name: "one", Class: record.ClassConfig, Projection: record.ProjectionFull, Generation: 1<<32 | 1,
+			Selector: parseTerms([]string{"=app/1"}),
+		}}}
+		r := w.op(t, op)
+		if _, s := w.feedState(t, 1, 2); r.Status != record.StatusOK || r.ID != 0 || s.Records == 0 || s.Records == records {
+			t.Fatalf("the first step left %d records: %s", s.Records, formatResult(r))
+		}
+		want := uint64(records)
+		if finished {
+			r, want = w.op(t, op), 1
+			if _, s := w.feedState(t, 1, 2); r.ID != 2 || s.Records != 0 || s.Digest != (record.Digest{}) {
+				t.Fatalf("the last step left %+v: %s", s, formatResult(r))
+			}
+		}
+		w.ok(t, "mint 1 0")
+		w.backfillAll(t, record.MaxBackfill)
+		if _, s := w.feedState(t, 1, 2); s.Records != want {
+			t.Errorf("finished: %t; the channel has %d records", finished, s.Records)
+		}
+		checkFeed(t, w)
+	}
 }

@@ -519,8 +519,10 @@ type StoredRecovery struct {
 	// The revisions at which an earlier process started, if the region has reached no peer since then.
 	IsolatedData   *uint64 `protobuf:"varint,14,opt,name=isolated_data,json=isolatedData,proto3,oneof" json:"isolated_data,omitempty"`
 	IsolatedSystem *uint64 `protobuf:"varint,15,opt,name=isolated_system,json=isolatedSystem,proto3,oneof" json:"isolated_system,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The IDs of the channels whose document a peer has returned.
+	Confirmed     []uint32 `protobuf:"varint,16,rep,packed,name=confirmed,proto3" json:"confirmed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredRecovery) Reset() {
@@ -635,6 +637,13 @@ func (x *StoredRecovery) GetIsolatedSystem() uint64 {
 		return *x.IsolatedSystem
 	}
 	return 0
+}
+
+func (x *StoredRecovery) GetConfirmed() []uint32 {
+	if x != nil {
+		return x.Confirmed
+	}
+	return nil
 }
 
 // Reachability is this region's view of which regions are reachable. It affects only their order: a
@@ -5705,7 +5714,7 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\brestored\x18\x01 \x01(\x04R\brestored\x12 \n" +
 	"\vunrecovered\x18\x02 \x01(\x04R\vunrecovered\x12\x18\n" +
 	"\aawaited\x18\x03 \x03(\tR\aawaited\x12@\n" +
-	"\tobstacles\x18\x04 \x03(\v2\".supercluster.v1.FederationProblemR\tobstacles\"\xc9\x05\n" +
+	"\tobstacles\x18\x04 \x03(\v2\".supercluster.v1.FederationProblemR\tobstacles\"\xe7\x05\n" +
 	"\x0eStoredRecovery\x12\x1b\n" +
 	"\tfenced_at\x18\x01 \x01(\x03R\bfencedAt\x12!\n" +
 	"\fstarted_data\x18\x02 \x01(\x04R\vstartedData\x12%\n" +
@@ -5719,7 +5728,8 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\trecreated\x18\n" +
 	" \x03(\rR\trecreated\x12(\n" +
 	"\risolated_data\x18\x0e \x01(\x04H\x00R\fisolatedData\x88\x01\x01\x12,\n" +
-	"\x0fisolated_system\x18\x0f \x01(\x04H\x01R\x0eisolatedSystem\x88\x01\x01\x1a8\n" +
+	"\x0fisolated_system\x18\x0f \x01(\x04H\x01R\x0eisolatedSystem\x88\x01\x01\x12\x1c\n" +
+	"\tconfirmed\x18\x10 \x03(\rR\tconfirmed\x1a8\n" +
 	"\n" +
 	"HeadsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
