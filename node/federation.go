@@ -81,6 +81,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 		api: func(c *server.Config) {
 			c.Federation, c.Homes, c.Sources = peers.Admin(), peers.Homes(), peers
 			c.CheckToken = later.checkToken
+			c.CheckEtcdUser = func(setting string) error { return later.mover.CheckEtcdUser(setting) }
 			c.Adopter, c.SharedNamespaces = peers.Adopter(), peers.SharedNamespaces
 		},
 	}

@@ -53,6 +53,8 @@ type account struct {
 	principal access.Principal
 	// token is what follows the namespace in the user's token.
 	token string
+	// setting is the name of the user's record. It is empty in a group, whose IDs of namespaces differ from those of the region.
+	setting string
 	// versions identifies what the account was compiled from.
 	versions []uint64
 	// checked is the latest realm.stored at which versions was current.
@@ -145,6 +147,9 @@ func (c *accounts) get(r *realm, name string) *account {
 		return nil
 	}
 	a, size := r.compile(name, u), 512
+	if !r.inGroup {
+		a.setting = r.prefix + userPrefix + name
+	}
 	a.checked.Store(r.stored)
 	for _, role := range u.Roles {
 		size += len(r.setting(rolePrefix + role).Value)

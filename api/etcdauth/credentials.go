@@ -36,6 +36,8 @@ type Config struct {
 	// HeaderFor, if set, replaces Header. It describes the store of a call's namespace.
 	HeaderFor func(context.Context) *etcdserverpb.ResponseHeader
 	Failures  *authn.Failures
+	// CheckUser, if set, can reject a user for a time. It gets the name of the user's setting in the region's own store.
+	CheckUser func(setting string) error
 	// ElectionTimeout extends the wait for a user that another node has created. Zero means the default.
 	ElectionTimeout time.Duration
 }
@@ -195,9 +197,19 @@ func (a *Authenticator) byCertificate(ctx context.Context, in registry.Namespace
 	}
 	in = cmp.Or(in, defaultNamespace)
 	if err = mayEnter(p, in); err != nil && userIn == in {
-		return Caller{user.principal, in}, nil
+		return a.admit(user, in)
 	}
 	return Caller{*p, in}, err
+}
+
+// admit returns the caller for a user that has proved its identity, unless the user is suspended.
+func (a *Authenticator) admit(user *account, in registry.NamespaceKey) (Caller, error) {
+	if a.cfg.CheckUser != nil && user.setting != "" {
+		if err := a.cfg.CheckUser(user.setting); err != nil {
+			return Caller{}, suspended(err)
+		}
+	}
+	return Caller{user.principal, in}, nil
 }
 
 // commonNameUser returns the user that the common name of a certificate identifies, if any, and its namespace.
@@ -226,7 +238,7 @@ func (a *Authenticator) byUserToken(ctx context.Context, in registry.NamespaceKe
 		}
 		if found := a.accounts.get(&r, tokenUser(token)); found != nil && subtle.ConstantTimeCompare([]byte(found.token), []byte(token)) == 1 {
 			authn.Confirm(ctx)
-			return Caller{found.principal, in}, nil
+			return a.admit(found, in)
 		}
 		if r.exists() && !r.enabled() && r.changes > 0 {
 			if caller, err := a.byConnection(withBearer(ctx, ""), in); err == nil {

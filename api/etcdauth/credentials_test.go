@@ -153,6 +153,27 @@ func TestLogin(t *testing.T) {
 	}
 }
 
+func TestSuspendedUser(t *testing.T) {
+	f, local := newFixture(t), peer.NewContext(t.Context(), &peer.Peer{})
+	f.auth.cfg.CheckUser = func(string) error { return fault.New(fault.Unavailable, "suspended") }
+	login := func(password string) string {
+		caller, _, err := f.auth.login(local, "ann", password)
+		return outcome(caller, err)
+	}
+	for by, got := range map[string]string{
+		"password":    login(annPassword),
+		"token":       outcome(f.auth.Authenticate(withBearer(local, "default/default/"+f.account("ann").token))),
+		"certificate": outcome(f.auth.Authenticate(peer.NewContext(t.Context(), certificate("cert")))),
+	} {
+		if got != "unavailable" {
+			t.Errorf("by its %s: %s", by, got)
+		}
+	}
+	if got := login("wrong"); got != "unauthenticated" {
+		t.Errorf("with a wrong password: %s", got)
+	}
+}
+
 func TestUserToken_IsRevoked(t *testing.T) {
 	for name, change := range map[string]func(*fixture){
 		"new password":  func(f *fixture) { f.put("user/ann", user{Key: []byte("new")}) },

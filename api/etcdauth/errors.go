@@ -38,6 +38,11 @@ func rejectedToken(cause error) error {
 	return fault.Wrap(fault.Unauthenticated, errors.Join(errLoginFailed, cause), "%s", status.Public(cause).Message)
 }
 
+// suspended keeps the text of an error of Config.CheckUser, which clients would otherwise receive as "no leader".
+func suspended(cause error) error {
+	return etcd.Reject(fault.KindOf(cause), status.ToGRPC(cause))
+}
+
 // unauthenticated returns one of etcd's errors with a message of our own for the logs.
 func unauthenticated(etcdError error, message string) error {
 	return fault.Wrap(fault.Unauthenticated, etcd.Reject(fault.Unauthenticated, etcdError), "%s", message)

@@ -66,7 +66,11 @@ func (a *Authenticator) login(ctx context.Context, qualified, password string) (
 		return Caller{}, "", err
 	}
 	authn.Confirm(ctx)
-	return Caller{found.principal, r.name}, join(r.name, found.token), nil
+	caller, err := a.admit(found, r.name)
+	if err != nil {
+		return Caller{}, "", err
+	}
+	return caller, join(r.name, found.token), nil
 }
 
 // loginRealm returns the realm of a user. If its name specifies none, that is the one that the certificate

@@ -68,7 +68,8 @@ type realm struct {
 	name   registry.NamespaceKey
 	policy *rbac.Policy
 	// store is the serial number of the core that has the namespace.
-	store uint64
+	store   uint64
+	inGroup bool
 	// secrets is set in a group, which encrypts users because its witness must not be able to make their tokens.
 	secrets *envelope.Key
 	// prefix starts the names of its settings. It is empty if the namespace does not exist.
@@ -103,8 +104,8 @@ func realmOf(v *registry.View, name registry.NamespaceKey) realm {
 // realmIn is realmOf for a view of a store.
 func realmIn(store *core.Core, v *registry.View, name registry.NamespaceKey) realm {
 	r := realmOf(v, name)
-	r.store = store.Serial()
-	if store.IsGroup() {
+	r.store, r.inGroup = store.Serial(), store.IsGroup()
+	if r.inGroup {
 		r.secrets = store.Secrets()
 	}
 	return r

@@ -16,6 +16,7 @@ func (s *Server) createEtcdAuth() {
 	s.etcd.auth = etcdauth.New(etcdauth.Config{
 		ElectionTimeout: election.Of(s.cfg.Region).Duration(),
 		Core:            s.core, Views: s.cfg.Views, Native: s.principal, HeaderFor: s.etcd.api.LatestFor, Failures: s.failures,
+		CheckUser: s.cfg.CheckEtcdUser,
 	})
 	s.inventories[inventory.Etcd] = s.etcd.auth.Inventory()
 	s.registerIn(&s.etcd.methodTable, s.etcd.auth.Service())

@@ -69,6 +69,8 @@ type Config struct {
 	Rejoins bool
 	// CheckToken, which may be nil, can reject a secret ID of the Vault API for a time.
 	CheckToken logins.TokenCheck
+	// CheckEtcdUser, which may be nil, does the same for the etcd user that a setting stores.
+	CheckEtcdUser func(setting string) error
 	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.
 	Issuers *sso.Verifier
 	// AllowLinkLocal and IsServer, which may be nil, filter the addresses that login methods connect to.

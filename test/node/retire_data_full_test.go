@@ -4,12 +4,18 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
 	"supercluster/federation/adoption"
 	"supercluster/internal/testutil/wait"
+	"supercluster/region/record"
 )
 
 func TestRetireData_AbandonedRunEndsItsFreeze(t *testing.T) {
@@ -154,4 +160,42 @@ func TestRetireData_CopiedTokensWaitForASilentSender(t *testing.T) {
 	if got := dc2.compatible("GET", dc2.Config.Listen.Vault+"/v1/auth/token/lookup-self", copied.Token, ""); !strings.HasPrefix(got, "200") {
 		t.Errorf("after the takeover: %s", got)
 	}
+}
+
+func TestRetireData_CopiedEtcdUsersWaitForASilentSender(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, _ := startSharingSites(t, "etcd")
+	dc2.trustsFully(dc1)
+	for name, s := range map[string]sharingSite{"copied": dc1, "own": dc2} {
+		etcd := s.etcdAs("", "")
+		for _, user := range []string{"root", name} {
+			importOK(etcd.UserAdd(s.ctx, user, "example"))
+			importOK(etcd.UserGrantRole(s.ctx, user, "root"))
+		}
+		importOK(etcd.AuthEnable(s.ctx))
+	}
+	dc1.interruptRetirement(dc2)
+	conn := importOK(grpc.NewClient(dc2.Config.Listen.Etcd, grpc.WithTransportCredentials(insecure.NewCredentials())))
+	defer conn.Close()
+	auth := etcdserverpb.NewAuthClient(conn) // etcd's own client would retry
+	login := func(user string) func() string {
+		return func() string {
+			if _, err := auth.Authenticate(dc2.ctx, &etcdserverpb.AuthenticateRequest{Name: user, Password: "example"}); err != nil {
+				return err.Error()
+			}
+			return "accepted"
+		}
+	}
+	wait.For(t, time.Minute, "the user arrives", func() bool { // failed logins are limited
+		return slices.ContainsFunc(dc2.records(record.KindSetting), func(r record.Record) bool {
+			return strings.HasSuffix(r.Key.Name, "/user/copied")
+		})
+	})
+	dc2.until("accepted", login("copied"))
+	dc1.Stop()
+	dc2.until("may have revoked it", login("copied"))
+	dc2.until("accepted", login("own"))
+	dc2.until("accepted", login("root"))
+	dc2.prints("region adopt dc1", "now stays")
+	dc2.until("accepted", login("copied"))
 }

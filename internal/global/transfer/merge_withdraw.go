@@ -232,16 +232,22 @@ func (m *merging) withdrawMounts(table *record.Record, arrived []vaultengines.Mo
 	m.planTable(table)
 }
 
-// ArrivedTokens returns the accessors of the tokens and secret IDs in the value of a setting under ArrivalsPrefix.
-func ArrivedTokens(list []byte) (accessors []string, _ error) {
+// ArrivedCredentials returns the accessors of the tokens and secret IDs in a setting under ArrivalsPrefix, and the names of the settings
+// of its etcd users.
+func ArrivedCredentials(list *record.Record) (names []string, _ error) {
 	var all []arrival
-	if json.Unmarshal(list, &all) != nil {
+	var in Space
+	var sender string
+	if _, err := fmt.Sscanf(list.Key.Name, ArrivalsPrefix+"%x/%x/%x/", &sender, &in.tenant, &in.namespace); err != nil ||
+		json.Unmarshal(list.Value, &all) != nil {
 		return nil, errDamagedList
 	}
 	for _, a := range all {
 		if accessor, ok := rbac.AccessorOf(string(a.Name)); ok && a.Kind == record.KindToken {
-			accessors = append(accessors, accessor)
+			names = append(names, accessor)
+		} else if isUser(a.id()) {
+			names = append(names, in.keyOf(a.id()).Name)
 		}
 	}
-	return accessors, nil
+	return names, nil
 }

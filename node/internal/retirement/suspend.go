@@ -17,7 +17,7 @@ import (
 // silentAfter is well below abandonedAfter, so the copies stop working before the sender serves the originals again.
 const silentAfter = 10 * time.Second
 
-// doubts are the copied tokens whose sender is silent. It may have abandoned its run, and could then not withdraw them.
+// doubts are the copied tokens and etcd users whose sender is silent. It may have abandoned its run, and could then not withdraw them.
 type doubts struct {
 	reading sync.Mutex
 	latest  atomic.Pointer[doubted]
@@ -26,7 +26,7 @@ type doubts struct {
 // doubted is immutable.
 type doubted struct {
 	at time.Time
-	// lists has the name of the list of arrivals, by accessor.
+	// lists has the name of the list of arrivals, by the accessor of a token or the setting of an etcd user.
 	lists map[string]string
 }
 
@@ -53,6 +53,15 @@ func (m *Mover) CheckToken(policy *rbac.Policy, t *rbac.Token) error {
 		}
 	}
 	return nil
+}
+
+// CheckEtcdUser is CheckToken for the etcd user that a setting stores.
+func (m *Mover) CheckEtcdUser(setting string) error {
+	d, err := m.doubted()
+	if err != nil || d.lists[setting] == "" {
+		return err
+	}
+	return m.read(func(rows state.Reader) error { return m.checkList(rows, d.lists[setting]) })
 }
 
 // checkList reads the store, so that a takeover or a removal ends a suspension at once.
@@ -88,10 +97,10 @@ func (m *Mover) doubted() (*doubted, error) {
 			if silence, heard := m.cfg.Federation.Silence(from); heard && silence < silentAfter {
 				return true
 			}
-			var accessors []string
-			accessors, damaged = transfer.ArrivedTokens(rec.Value)
-			for _, accessor := range accessors {
-				d.lists[accessor] = list
+			var names []string
+			names, damaged = transfer.ArrivedCredentials(rec)
+			for _, name := range names {
+				d.lists[name] = list
 			}
 			return damaged == nil
 		})
