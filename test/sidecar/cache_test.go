@@ -69,7 +69,8 @@ func TestRun_KeepsAFileThatIsNoCache(t *testing.T) {
 	run := []string{"run", "--cache-file", "cache", "--env", "V=v", "sh", "-c", `echo "[$V]"`}
 	u.put("v", "1")
 	u.write("cache", "precious: data\n")
-	if u.expect(0, "is not a cache file", run...); u.read("cache") != "precious: data\n" {
+	u.expect(0, "is not a cache file", run...)
+	if u.read("cache") != "precious: data\n" {
 		t.Errorf("the file was replaced by %q", u.read("cache"))
 	}
 	for _, damaged := range []string{"superclu", string(make([]byte, 64))} {
