@@ -20,6 +20,10 @@ test("an operator previews, starts and ends a drain, and reads its report", asyn
   const dialog = page.getByRole("dialog");
   const drain = dialog.getByRole("button", { name: "Drain", exact: true });
   await expect(drain).toBeDisabled();
+  await expect(dialog).toContainText("only that of the namespaces shared with dc1");
+  await dialog.getByLabel("Region").selectOption("dc2");
+  await expect(dialog).toContainText('Namespaces that region "dc2" does not share are not drained');
+  await review(page, "drains-remote");
   await dialog.getByLabel("Region").selectOption("dc1");
   await dialog.getByLabel("Zone").fill("nowhere");
   await expect(dialog.getByRole("alert")).toContainText("No instance is in zone nowhere");

@@ -126,8 +126,16 @@ func warnings(v *registry.View, d *pb.Drain, members []member) (all []string) {
 		all = append(all, fmt.Sprintf("the callers in region %q do not follow, because it has not joined: run the command there too, "+
 			"which requires a release after 0.3.0", name))
 	}
-	if d.GetZone() != "" && !d.GetUndrain() && d.GetAuthor() != d.GetRegion() {
+	switch target, known := plan.DrainedRegion(v, d); {
+	case d.GetUndrain():
+	case d.GetZone() != "" && d.GetAuthor() != d.GetRegion():
 		all = append(all, fmt.Sprintf("namespaces that region %q does not share are not drained: to include them, run the command there", shown.GetRegion()))
+	case d.GetAuthor() != d.GetRegion():
+		all = append(all, fmt.Sprintf("namespaces that region %q does not share are not drained, and their services are not listed: "+
+			"before you stop instances, run the command there too", shown.GetRegion()))
+	case known && !target.IsLocal():
+		all = append(all, fmt.Sprintf("the services of namespaces that region %q does not share are not listed: "+
+			"before you stop instances, run `supercluster region drains %s` there", shown.GetRegion(), d.GetId()))
 	}
 	for _, m := range members {
 		if slices.ContainsFunc(m.Region.GetDrains(), func(x *pb.Drain) bool { return plan.SamePlace(x, d) && x.GetReplaced() && x.GetPercent() > 0 }) && d.GetUndrain() {

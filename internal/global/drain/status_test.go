@@ -42,3 +42,36 @@ func TestList_HasARestoredDrainOnce(t *testing.T) {
 		t.Errorf("the report is about %v", d)
 	}
 }
+
+// warningsIn returns the warnings of a region about its newest order.
+func (w *world) warningsIn(n int) string {
+	v := w.view(n)
+	var members []member
+	for r := range v.Regions() {
+		if !r.IsLocal() {
+			members = append(members, member{RegionView: r})
+		}
+	}
+	return strings.Join(warnings(v, w.state[n][0], members), "\n")
+}
+
+func TestWarnings_NameUnsharedNamespaces(t *testing.T) {
+	for name, c := range map[string]struct {
+		author, reader int
+		zone, want     string
+	}{
+		"ordered and read there":     {0, 0, "", ""},
+		"ordered and read elsewhere": {1, 1, "", `region "dc0" does not share are not drained, and their services are not listed`},
+		"ordered elsewhere":          {1, 0, "", `region "dc0" does not share are not drained, and their services are not listed`},
+		"read elsewhere":             {0, 1, "", `region "dc0" does not share are not listed`},
+		"a zone, ordered elsewhere":  {1, 1, "a", `region "dc0" does not share are not drained: to include them`},
+		"a zone, read elsewhere":     {0, 1, "a", `region "dc0" does not share are not listed`},
+	} {
+		w := newWorld()
+		w.order(c.author, &pb.Drain{Zone: c.zone}, 0)
+		w.settle()
+		if got := w.warningsIn(c.reader); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -56,6 +56,7 @@
     const undrain = verb === "undrain";
     shown = { undrain, fixed: !!place };
     [region, zone, over, length] = [place?.region ?? "", place?.zone ?? "", undrain ? 0 : 10, 0];
+    const here = session.user?.region ?? "this region";
     let id = "";
     const ordered = await act({
       title: place ? `${undrain ? "End" : "Continue"} the drain of ${placeOf(place)}?` : "Drain a region or a zone",
@@ -63,7 +64,7 @@
         ? "The traffic returns, so its instances must be running."
         : place
           ? "In steps, the drain pauses again if errors rise. Moving the traffic at once accepts the errors."
-          : "The traffic of all tenants moves away. The instances stay registered, and the drain pauses if errors rise.",
+          : `The traffic of all callers in ${here} moves away. In other regions, only that of the namespaces shared with ${here} does. The instances stay registered, and the drain pauses if errors rise.`,
       confirm: undrain ? "End drain" : "Drain",
       destructive: !undrain,
       form,
