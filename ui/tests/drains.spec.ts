@@ -84,6 +84,17 @@ test("a rehearsal of a zone has its flags, and a reader cannot change it", async
   await expect(row).toBeHidden();
 });
 
+test("a dry run says that permissions limit its list", async ({ page }) => {
+  await regions.apply(`{kind: role, tenant: "*", name: drainer, rules: [
+    {verbs: [admin], kinds: [region]}, {verbs: [get], kinds: [federation]}]}`);
+  await page.goto(regions.url(`drains#as=${await regions.token("drainer", "*", "drainer")}`));
+  await page.getByRole("button", { name: "Start a drain" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Region").selectOption("dc1");
+  await expect(dialog).toContainText("Your permissions limit this list");
+  await expect(dialog).not.toContainText("ledger");
+});
+
 // A real pause requires proxies and a minute of traffic, so the test adds one to the server's response.
 test("a paused drain names the service whose errors rose, and can be continued", async ({ page }) => {
   const { drain } = JSON.parse(await regions.sh("supercluster region drain dc1 --over 1h --detach -o json"));

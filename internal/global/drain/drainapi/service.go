@@ -70,6 +70,7 @@ func (s *Service) DrainRegion(ctx context.Context, req *pb.DrainRegionRequest) (
 		}
 		target, _ := v.RegionAt(alias)
 		resp.Report, err = s.Drains.Start(ctx, drain.Request{DrainRegionRequest: req, Target: target, Principal: core.CallFrom(ctx).Principal.Name, Visible: visible})
+		drain.Restrict(resp.GetReport(), &core.CallFrom(ctx).Principal)
 		return err
 	})
 }
@@ -88,6 +89,7 @@ func (s *Service) GetDrain(ctx context.Context, req *pb.GetDrainRequest) (*pb.Ge
 	resp := &pb.GetDrainResponse{}
 	return resp, s.onLeader(ctx, reading, req, resp, func(visible drain.Visible) (err error) {
 		resp.Report, err = s.Drains.Report(ctx, req.GetId(), visible)
+		drain.Restrict(resp.GetReport(), &core.CallFrom(ctx).Principal)
 		return err
 	})
 }
