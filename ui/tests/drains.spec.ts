@@ -95,6 +95,26 @@ test("a dry run says that permissions limit its list", async ({ page }) => {
   await expect(dialog).not.toContainText("ledger");
 });
 
+test("ending the drain of another region warns about what that region keeps", async ({ page }) => {
+  const dc2 = { SUPERCLUSTER_SERVER: `127.0.0.1:${8512 + regions.offset}` };
+  await regions.sh(
+    `supercluster tenant create private
+    for z in x y; do supercluster service register web -t private --id $z --zone $z --address 127.0.0.1 --port 4; done
+    supercluster region drain dc2 --zone x`,
+    dc2,
+  );
+  await page.goto(regions.url("drains"));
+  await page
+    .getByRole("row", { name: /^zone x of dc2 drain drained/ })
+    .getByRole("button", { name: "End drain" })
+    .click();
+  await expect(page.getByRole("dialog")).toContainText('Region "dc2" ordered the drain, and keeps it');
+  await confirm(page, "End drain");
+  await expect(page.getByRole("status", { name: "Notifications" })).toContainText("undrain dc2 --zone x there too");
+  await expect(page.getByRole("main")).toContainText('Region "dc2" keeps the drain');
+  await regions.sh("supercluster region undrain dc2 --zone x", dc2);
+});
+
 // A real pause requires proxies and a minute of traffic, so the test adds one to the server's response.
 test("a paused drain names the service whose errors rose, and can be continued", async ({ page }) => {
   const { drain } = JSON.parse(await regions.sh("supercluster region drain dc1 --over 1h --detach -o json"));

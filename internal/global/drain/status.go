@@ -138,8 +138,8 @@ func warnings(v *registry.View, d *pb.Drain, members []member) (all []string) {
 			"before you stop instances, run `supercluster region drains %s` there", shown.GetRegion(), d.GetId()))
 	}
 	for _, m := range members {
-		if slices.ContainsFunc(m.Region.GetDrains(), func(x *pb.Drain) bool { return plan.SamePlace(x, d) && x.GetReplaced() && x.GetPercent() > 0 }) && d.GetUndrain() {
-			all = append(all, fmt.Sprintf("region %q keeps the drain for namespaces that it does not share: run `%s` there too", m.Name, Command("undrain", shown)))
+		if text := m.keeps(d); text != "" {
+			all = append(all, fmt.Sprintf("region %q %s: run `%s` there too", m.Name, text, Command("undrain", shown)))
 		}
 	}
 	for _, x := range registry.DrainsOf(v) {
@@ -148,4 +148,19 @@ func warnings(v *registry.View, d *pb.Drain, members []member) (all []string) {
 		}
 	}
 	return all
+}
+
+// keeps says what an undrain leaves of the drains of a member, or returns "". Until the member has seen the
+// undrain, as in a dry run, only the member knows whether its other namespaces need the drain.
+func (m member) keeps(d *pb.Drain) (text string) {
+	for _, x := range m.Region.GetDrains() {
+		switch {
+		case !d.GetUndrain() || !plan.SamePlace(x, d) || x.GetPercent() == 0:
+		case x.GetReplaced():
+			return "keeps the drain for namespaces that it does not share"
+		case !x.GetUndrain() && x.GetAuthor() == idOf(m.RegionView) && x.GetAuthor() != d.GetAuthor():
+			text = "ordered the drain, and keeps it for any namespaces that it does not share"
+		}
+	}
+	return text
 }

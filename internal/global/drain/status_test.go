@@ -75,3 +75,16 @@ func TestWarnings_NameUnsharedNamespaces(t *testing.T) {
 		}
 	}
 }
+
+func TestWarnings_PredictThatTheAuthorKeepsItsDrain(t *testing.T) {
+	for author, want := range []string{`region "dc0" ordered the drain, and keeps it`, ""} {
+		w := newWorld()
+		w.order(author, &pb.Drain{}, 0)
+		w.settle()
+		w.order(1, &pb.Drain{Undrain: true}, 0)
+		w.step(1)
+		if got := w.warningsIn(1); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("a drain by dc%d: got %q, want %q", author, got, want)
+		}
+	}
+}

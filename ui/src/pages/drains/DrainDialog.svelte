@@ -57,11 +57,14 @@
     shown = { undrain, fixed: !!place };
     [region, zone, over, length] = [place?.region ?? "", place?.zone ?? "", undrain ? 0 : 10, 0];
     const here = session.user?.region ?? "this region";
+    // Only the region that ordered a drain can end it for the namespaces that it does not share.
+    const author = undrain && place?.author !== here && place?.author;
+    const except = author ? `, except in the namespaces that ${author} does not share` : "";
     let id = "";
     const ordered = await act({
       title: place ? `${undrain ? "End" : "Continue"} the drain of ${placeOf(place)}?` : "Drain a region or a zone",
       text: undrain
-        ? "The traffic returns, so its instances must be running."
+        ? `The traffic returns${except}. The instances must be running.`
         : place
           ? "In steps, the drain pauses again if errors rise. Moving the traffic at once accepts the errors."
           : `The traffic of all callers in ${here} moves away. In other regions, only that of the namespaces shared with ${here} does. The instances stay registered, and the drain pauses if errors rise.`,
@@ -81,10 +84,10 @@
         id = report?.drain?.id ?? "";
         return report;
       },
-      done: undrain ? "The traffic is returning." : "The drain has started.",
+      done: undrain ? `The traffic is returning${except}.` : "The drain has started.",
     });
     shown = undefined;
-    if (ordered && !undrain) navigate(href(["drains", id]));
+    if (ordered && (!undrain || author)) navigate(href(["drains", id]));
   };
 </script>
 

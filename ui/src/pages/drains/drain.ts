@@ -2,7 +2,7 @@
 import type { Drain, DrainedService } from "../../api/types";
 import type { Tone } from "../../components/Badge.svelte";
 
-export type Place = Pick<Drain, "region" | "zone">;
+export type Place = Pick<Drain, "region" | "zone"> & { author?: string };
 
 export const placeOf = ({ region, zone }: Place): string => (zone ? `zone ${zone} of ${region}` : region);
 
