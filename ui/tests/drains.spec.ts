@@ -84,6 +84,14 @@ test("a rehearsal of a zone has its flags, and a reader cannot change it", async
   await expect(row).toBeHidden();
 });
 
+test("a dry run names the route that keeps a service in the region", async () => {
+  await regions.apply("{kind: route, name: pinned, hosts: [pinned.example], backends: [{service: web, region: dc1}]}");
+  await expect
+    .poll(() => regions.sh("supercluster region drain dc1 --dry-run 2>&1"))
+    .toContain("a route names the region: default/pinned");
+  await regions.sh("supercluster delete route pinned");
+});
+
 test("a dry run says that permissions limit its list", async ({ page }) => {
   await regions.apply(`{kind: role, tenant: "*", name: drainer, rules: [
     {verbs: [admin], kinds: [region]}, {verbs: [get], kinds: [federation]}]}`);

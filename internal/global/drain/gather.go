@@ -75,6 +75,9 @@ func (c *Controller) Answer(ctx context.Context, from [16]byte, question []byte)
 		return nil, err
 	}
 	report.Drain, report.Services = nil, slices.DeleteFunc(report.GetServices(), func(row *pb.DrainedService) bool { return !members[at].shares(v, row) })
+	hideRoutes(report, func(tenant, namespace, _ string) bool {
+		return members[at].shares(v, &pb.DrainedService{Tenant: tenant, Namespace: namespace})
+	})
 	return encode(limited(report, maxResponseBytes))
 }
 

@@ -16,3 +16,15 @@ func TestRestrict_WarnsReadersOfSomeServices(t *testing.T) {
 		}
 	}
 }
+
+func TestRestrict_NamesOnlyReadableRoutes(t *testing.T) {
+	const named = "a route names the region: edge/pinned"
+	for namespace, want := range map[string]string{"": named, "default": "a route names the region"} {
+		row := &pb.DrainedService{Tenant: "shop", Namespace: "default", Name: "web", Kept: named}
+		reader := &access.Principal{Role: access.RoleReader, Tenant: "shop", Namespace: namespace}
+		Restrict(&pb.DrainReport{Services: []*pb.DrainedService{row}}, reader)
+		if row.GetKept() != want {
+			t.Errorf("a reader of %q gets %q, want %q", namespace, row.GetKept(), want)
+		}
+	}
+}

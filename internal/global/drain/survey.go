@@ -84,8 +84,9 @@ func keptByOthers(v *registry.View, reach *plan.Reach, main *plan.Plan, at place
 	}
 	for _, r := range v.RoutesTo(k.In(), k.Name) {
 		for _, b := range r.Route.GetBackends() {
-			if b.GetService() == k.Name && b.GetRegion() != "" && keeps(plan.Query{Port: b.GetPort(), Region: b.GetRegion(), Via: plan.Mutual}) {
-				return "a route names the region"
+			leads := b.GetService() == k.Name && cmp.Or(b.GetNamespace(), r.Route.GetNamespace()) == k.Namespace
+			if leads && b.GetRegion() != "" && keeps(plan.Query{Port: b.GetPort(), Region: b.GetRegion(), Via: plan.Mutual}) {
+				return keptByRoute + ": " + r.Route.GetNamespace() + "/" + r.Route.GetName()
 			}
 		}
 	}
