@@ -64,8 +64,13 @@ test("a rehearsal of a zone has its flags, and a reader cannot change it", async
   await dialog.getByLabel("Region").selectOption("dc1");
   await dialog.getByLabel("Zone").fill("a");
   await dialog.getByLabel("Duration").selectOption("Rehearse for 5 minutes");
-  await expect(dialog.getByRole("alert")).toContainText("would end before its last step");
+  await expect(dialog.getByTestId("command")).toContainText("--over 1m --for 5m");
+  await expect(dialog.getByRole("option", { name: "Over 5 minutes" })).toHaveAttribute("disabled");
+  await dialog.getByLabel("Duration").selectOption("Rehearse for 1 minute");
+  await expect(dialog.getByTestId("command")).toContainText("--zone a --for 1m");
+  await expect(dialog.getByRole("button", { name: "Drain", exact: true })).toBeEnabled();
   await dialog.getByLabel("Duration").selectOption("Rehearse for 30 minutes");
+  await dialog.getByLabel("Move the traffic").selectOption("Over 10 minutes");
   expect(await confirm(page, "Drain")).toBe("supercluster region drain dc1 --zone a --over 10m --for 30m");
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("Rehearsal of zone a of dc1");
   await expect(page.getByText("in 30 min")).toBeVisible();

@@ -37,6 +37,13 @@
     ),
   );
 
+  /** The steps are part of a rehearsal, so they must end before it does. */
+  const fits = (steps: number): boolean => !length || steps < length;
+  function setLength(value: number): void {
+    length = value;
+    if (!fits(over)) over = minutes.findLast(fits) ?? 0;
+  }
+
   const period = (value: number): string | undefined => (value ? `${60 * value}s` : undefined);
   const send = (dry_run: boolean) =>
     api.post<DrainRegionResponse>("/drains", {
@@ -105,12 +112,14 @@
     <Field label="Move the traffic">
       <select bind:value={over}>
         <option value={0}>At once</option>
-        {#each minutes as value (value)}<option {value}>Over {count(value, "minute")}</option>{/each}
+        {#each minutes as value (value)}<option {value} disabled={!fits(value)}>
+            Over {count(value, "minute")}
+          </option>{/each}
       </select>
     </Field>
     {#if !shown?.fixed}
       <Field label="Duration">
-        <select bind:value={length}>
+        <select bind:value={() => length, setLength}>
           <option value={0}>Until it is ended</option>
           {#each minutes as value (value)}<option {value}>Rehearse for {count(value, "minute")}</option>{/each}
         </select>
