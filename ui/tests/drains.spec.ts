@@ -158,7 +158,7 @@ test("the overview lists a critical service and a silent region as problems @lon
   await page.goto(regions.url());
   await expect(clear).toBeVisible();
   await regions.sh("supercluster service register mail --id mail-1 --address 127.0.0.1 --port 9 --check ttl:1h");
-  await expect(findings).toContainText("1 service is critical in default/default");
+  await expect(findings).toContainText("1 service is critical in tenant default: default/mail");
   await expect(clear).toBeHidden();
   await review(page, "overview-critical");
   await regions.sh("supercluster service deregister mail mail-1");

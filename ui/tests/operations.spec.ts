@@ -69,7 +69,9 @@ test("members are promoted and removed, and the commands do the same @long", asy
   // While one of the two remaining voters hangs, the overview still opens and says what to do.
   nodes[1].process!.kill("SIGSTOP");
   await page.goto(nodes[0].url());
-  await expect(page.getByRole("listitem").filter({ hasText: "has no leader" })).toContainText("majority of the voters");
+  await expect(page.getByRole("listitem").filter({ hasText: "n1 has no leader" })).toContainText(
+    "majority of the voters",
+  );
   await expect(page.getByRole("link", { name: "Members 2 1 down no leader" })).toBeVisible();
   if (process.env.SCREENSHOTS) await review(page, "overview-no-leader");
 });

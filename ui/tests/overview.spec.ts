@@ -51,6 +51,41 @@ test("a tenant's user sees only that tenant, and how to start", async ({ page, d
   expect(rejected).toEqual([]);
 });
 
+test("the overview finds what makes requests fail, and says what it has checked", async ({ page, dev }) => {
+  const clear = page.getByText("No problems found");
+  const findings = page.getByRole("list", { name: "Findings" });
+  // The test provides the proxies, the drains and the results of doctor, which other tests of this server affect.
+  let [proxies, drains]: object[][] = [[], []];
+  await page.route("**/api/v1/proxies?*", (route) => route.fulfill({ json: { proxies } }));
+  await page.route("**/api/v1/drains", (route) => route.fulfill({ json: { drains } }));
+  await page.route("**/api/v1/doctor", (route) => route.fulfill({ json: { findings: [], members: [] } }));
+  await dev.sh("supercluster tenant create faults; supercluster namespace create other -t faults");
+  await page.goto(dev.url("?tenant=faults"));
+  await expect(clear).toBeVisible();
+  await expect(page.getByText("Services: those of tenant faults that you may list")).toBeVisible();
+
+  await dev.sh("supercluster service register mail -t faults -n other --address 127.0.0.1 --port 9 --check ttl:1h");
+  await dev.apply(
+    `{kind: service, name: idle}
+---
+{kind: route, name: shop, hosts: [shop.example], mirror: {service: copy},
+  backends: [{service: idle}, {service: ghost}, {service: mail, namespace: other}, {service: unused, weight: 0}]}`,
+    "-t faults",
+  );
+  proxies = [{ id: "edge-1", types: [{ nack: "no such directory", held_back: [] }] }];
+  drains = [{ id: "1", region: "dc1", zone: "a", state: "paused", paused_by: "dc2", percent: 0 }];
+  await expect(findings).toContainText("1 service is critical in tenant faults: other/mail");
+  await expect(findings).toContainText("2 routed services have no instance: default/idle, default/ghost");
+  await expect(findings).toContainText("1 proxy has rejected configuration: edge-1");
+  await expect(findings).toContainText("The drain of zone a of dc1 has paused");
+  await review(page, "overview-problems");
+
+  await dev.apply(`{kind: role, tenant: "*", name: servers, rules: [{verbs: [get, list], kinds: [cluster]}]}`);
+  await page.goto(dev.url(`?tenant=faults#as=${await dev.token("servers", "*", "servers")}`));
+  await expect(clear).toBeVisible();
+  await expect(page.getByText("because of your permissions: services, routes, proxies, drains")).toBeVisible();
+});
+
 // One machine cannot run this many regions, so the test adds them to the server's responses.
 test("the map stays legible with 1, 5 and 20 regions @long", async ({ page, dev }) => {
   const peer = (i: number) => ({ id: `id${i}`, name: i === 1 ? "r".repeat(63) : `region-${i}`, addresses: [] });

@@ -1,8 +1,7 @@
 <!-- The headline numbers. Those that the user may not read are left out. -->
 <script lang="ts">
   import { may, maySome } from "../../api/access.svelte";
-  import { api } from "../../api/http";
-  import { query } from "../../api/query.svelte";
+  import type { Query } from "../../api/query.svelte";
   import type { ListProxiesResponse, MemberReport, ServiceCounts } from "../../api/types";
   import Badge from "../../components/Badge.svelte";
   import { number } from "../../components/format";
@@ -12,14 +11,14 @@
   import { href } from "../../shell/router.svelte";
   import type { Topology } from "./topology";
 
-  let { services, members, topology }: { services?: ServiceCounts; members?: MemberReport[]; topology?: Topology } =
-    $props();
+  interface Props {
+    services?: ServiceCounts;
+    members?: MemberReport[];
+    topology?: Topology;
+    proxies: Query<ListProxiesResponse>;
+  }
+  let { services, members, topology, proxies }: Props = $props();
 
-  const mayListProxies = $derived(may("list", "proxy"));
-  const proxies = query(
-    () => (mayListProxies ? api.get<ListProxiesResponse>("/proxies", { page_size: 1000 }) : undefined),
-    { poll: 5000 },
-  );
   const sum = (values: number[]): number => values.reduce((a, b) => a + b, 0);
 </script>
 
@@ -35,7 +34,7 @@
       {#if services?.total === 0}None registered{/if}
     </Stat>
   {/if}
-  {#if mayListProxies}
+  {#if may("list", "proxy")}
     {@const listed = proxies.data?.proxies ?? []}
     {@const more = !!proxies.data?.next_page_token}
     {@const total =

@@ -4,7 +4,7 @@
   import { allowedOnly } from "../../api/lists";
   import { query } from "../../api/query.svelte";
   import { session } from "../../api/session.svelte";
-  import type { DiagnoseResponse, ListServicesResponse } from "../../api/types";
+  import type { DiagnoseResponse, ListProxiesResponse, ListServicesResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import { count } from "../../components/format";
   import Load from "../../components/Load.svelte";
@@ -15,12 +15,13 @@
   import { getFederation } from "../federation/status";
   import MemberTable from "../operations/MemberTable.svelte";
   import Counts from "./Counts.svelte";
-  import { regionFindings, serviceFindings } from "./findings";
+  import { regionFindings } from "./findings";
   import Problems from "./Problems.svelte";
   import Regions from "./Regions.svelte";
   import ServiceHealth from "./ServiceHealth.svelte";
   import Start from "./Start.svelte";
   import { alone, topologyOf } from "./topology";
+  import { followTrafficFindings } from "./traffic-findings.svelte";
 
   const region = $derived(session.user?.region ?? "");
   const mayDiagnose = $derived(may("get", "cluster") && may("list", "cluster"));
@@ -58,8 +59,15 @@
     pollIf: (): boolean => !!services.data?.copies?.length,
   });
   const empty = $derived(services.data?.counts?.total === 0 && may("list", "service"));
-  const findings = $derived([...regionFindings(regions), ...serviceFindings(services)]);
-  const loading = $derived((mayMap !== false && !regions.data) || (mayList !== false && !services.data));
+
+  const mayListProxies = $derived(may("list", "proxy"));
+  const proxies = query(
+    () => (mayListProxies ? api.get<ListProxiesResponse>("/proxies", { page_size: 1000 }) : undefined),
+    { poll: 5000 },
+  );
+  const traffic = followTrafficFindings(() => !!mayDiagnose, proxies);
+  const findings = $derived([...regionFindings(regions), ...traffic.findings]);
+  const loading = $derived((mayMap !== false && !regions.data) || traffic.loading);
 </script>
 
 <Page title="Overview" description="The state of the mesh, as region {region} sees it.">
@@ -71,12 +79,12 @@
   {/if}
   <StaleHome kinds={["service"]} />
   <StaleNote copies={services.data?.copies} />
-  <Counts services={services.data?.counts} members={doctor.data?.members} topology={regions.data} />
+  <Counts services={services.data?.counts} members={doctor.data?.members} topology={regions.data} {proxies} />
   {#if empty}<Start />{/if}
   {#if mayMap || mayDiagnose}
     <div class="pair">
       {#if mayMap}<Regions {regions} />{/if}
-      {#if mayDiagnose}<Problems {doctor} others={findings} {loading} />{/if}
+      {#if mayDiagnose}<Problems {doctor} others={findings} {loading} limits={traffic.limits} />{/if}
     </div>
   {/if}
   <div class="pair">

@@ -15,8 +15,10 @@
     /** The problems that the rest of the page shows, and whether it is still reading. */
     others: Finding[];
     loading: boolean;
+    /** Sentences about what has been checked. */
+    limits: string[];
   }
-  let { doctor, others, loading }: Props = $props();
+  let { doctor, others, loading, limits }: Props = $props();
 
   /** From the most to the least urgent. */
   const results: Record<string, { text: string; tone: Tone }> = {
@@ -37,7 +39,7 @@
   const shown = $derived(all ? findings(...Object.keys(results)) : problems);
 </script>
 
-<Card title="Problems" description="From doctor, links and services." flush>
+<Card title="Problems" description="From doctor, links and traffic." flush>
   {#snippet actions()}
     <button class="small" onclick={() => setParams({ checks: all ? "" : "all" })}>
       Show {all ? "problems only" : "all checks"}
@@ -70,6 +72,7 @@
           <span class="mark"><Icon path="M5 13l4.5 4.5L19 7" size={24} /></span>
           <strong>No problems found</strong>
           <p class="muted">{count(checks("ok").length, "check")} passed on {count(report.members.length, "member")}.</p>
+          {#each limits as text (text)}<small class="muted">{text}</small>{/each}
         </div>
       {/if}
       {#if !all}
@@ -116,6 +119,8 @@
     justify-items: center;
     gap: 2px;
     min-height: 224px;
+    padding: 16px;
+    text-align: center;
   }
   .mark {
     display: grid;

@@ -1,8 +1,8 @@
 // Doctor checks the servers, and tolerates a short silence. These problems come from the rest of the overview.
 import type { Query } from "../../api/query.svelte";
-import type { DoctorFinding, ServiceCounts } from "../../api/types";
+import type { DoctorFinding } from "../../api/types";
 import { count } from "../../components/format";
-import { href, scope } from "../../shell/router.svelte";
+import { href } from "../../shell/router.svelte";
 import type { Topology } from "./topology";
 
 export type Finding = Pick<DoctorFinding, "check" | "result" | "detail"> & {
@@ -10,9 +10,13 @@ export type Finding = Pick<DoctorFinding, "check" | "result" | "detail"> & {
   link?: { text: string; href: string };
 };
 
-const named = 3;
+export const named = 3;
 
-const unread = (check: string, { error }: Query<unknown>): Finding[] =>
+/** Joins the first few of some names. */
+export const listed = (names: string[], total = names.length): string =>
+  names.slice(0, named).join(", ") + (total > named ? ", and others" : "");
+
+export const unread = (check: string, { error }: Query<unknown>): Finding[] =>
   error ? [{ check, result: "warning", detail: `their state could not be read: ${error.message}` }] : [];
 
 export function regionFindings(regions: Query<Topology>): Finding[] {
@@ -24,22 +28,13 @@ export function regionFindings(regions: Query<Topology>): Finding[] {
   ]) {
     const links = regions.data?.links.filter((one) => one.state === state) ?? [];
     if (!links.length) continue;
-    const names = links.slice(0, named).map(({ from, to }) => `${from.name}–${to.name}`);
-    const detail = `${count(links.length, "link is", "links are")} ${state}: ${names.join(", ")}`;
-    found.push({ check: "regions", result, detail: detail + (links.length > named ? ", and others" : ""), link });
+    const names = links.map(({ from, to }) => `${from.name}–${to.name}`);
+    const detail = `${count(links.length, "link is", "links are")} ${state}: ${listed(names)}`;
+    found.push({ check: "regions", result, detail, link });
   }
   if (regions.data?.problems) {
     const detail = `${count(regions.data.problems, "state needs", "states need")} an operator`;
     found.push({ check: "federation", result: "warning", detail, link });
   }
   return found;
-}
-
-export function serviceFindings(services: Query<{ counts?: ServiceCounts }>): Finding[] {
-  const found = unread("services", services);
-  const critical = services.data?.counts?.critical;
-  if (!critical) return found;
-  const detail = `${count(critical, "service is", "services are")} critical in ${scope.tenant}/${scope.namespace}`;
-  const link = { text: "List the critical services", href: href(["services"], { health: "critical" }) };
-  return [...found, { check: "services", result: "failed", detail, link }];
 }
