@@ -1,3 +1,4 @@
+import { follows, planOfProxy } from "../src/pages/proxies/skipped";
 import { freePort, test } from "./envoy";
 import { expect, hostile, review } from "./fixtures";
 
@@ -130,4 +131,55 @@ test("a sidecar shows its ports and the services that it can call", async ({ pag
   await expect(page.getByText("for clients in zone a")).toBeVisible();
   await page.getByLabel("Service", { exact: true }).selectOption("web");
   await expect(page.getByRole("row", { name: /^web-1 127.0.0.1:7001 sidecar :\d+/ })).toBeVisible();
+
+  await dev.sh("supercluster service register web -n beside --id plain --address 127.0.0.1 --port 7002");
+  await expect(page.getByRole("row", { name: /^plain .* 50%/ })).toBeVisible();
+  await dev.apply(
+    `{kind: mesh, name: strict, target: {kind: service, name: web}, mtls: strict}
+---
+{kind: route, name: inner, hosts: [web], match: {clients: [10.0.0.0/8]}, service: web}
+---
+{kind: route, name: open, hosts: [web], prefix: /open, service: web}`,
+    "-n beside",
+  );
+  await expect(page.getByRole("row", { name: /^plain .*Excluded: .*has no sidecar/ })).toBeVisible();
+  await expect(page.getByRole("row", { name: /^web-1 .* 100%/ })).toBeVisible();
+  await page.getByRole("link", { name: "Routes" }).click();
+  await expect(page.getByRole("table", { name: "Routes" }).locator("tbody tr")).toHaveText([/^open/]);
+});
+
+test("each role skips the routes that it cannot evaluate", () => {
+  const none = { methods: [], clients: [], paths: [] };
+  const roles = (match: object, rest = {}) =>
+    ["edge", "sidecar", "grpc"].filter((role) =>
+      follows(role, { listeners: [], backends: [], match: { ...none, ...match }, ...rest }),
+    );
+  expect(roles({})).toEqual(["edge", "sidecar", "grpc"]);
+  expect(roles({}, { listeners: ["web"] })).toEqual([]);
+  expect(roles({ except: { ...none, clients: ["10.0.0.1"] } })).toEqual(["edge"]);
+  for (const match of [{ methods: ["GET"] }, { query: { a: "1" } }, { headers: { "x-bin": "1" } }]) {
+    expect(roles(match)).toEqual(["edge", "sidecar"]);
+  }
+  expect(roles({ except: { ...none, paths: ["/a"] } }, { answer: { status: 403 } })).toContain("grpc");
+});
+
+test("the plan of a proxy has only the instances that it can call", () => {
+  const row = (instance: string, region: string, share: number, sidecar_port = 0) => ({
+    endpoint: { instance, region, sidecar_port, priority: Number(region === "dc2") },
+    share,
+    excluded: "",
+  });
+  const endpoints = [row("plain", "dc1", 1), row("a", "dc2", 0.25, 1), row("b", "dc2", 0.25), row("c", "dc2", 0.5)];
+  const used = (identity: string, rule: string, why = "") =>
+    planOfProxy({ role: "sidecar", identity }, { rule, regions: [{ region: "dc2", why }], endpoints }, [
+      { region: "dc2", id: "b", proxyless: true },
+    ])?.endpoints.flatMap(({ endpoint, share, excluded }) =>
+      excluded ? [] : `${endpoint.instance} ${endpoint.priority} ${share.toFixed(2)}`,
+    );
+  const [strict, behind] = ["the service requires mutual TLS", "proxies reach it only through its mesh gateways"];
+  expect(used("id", "")).toBeUndefined();
+  expect(used("id", strict)).toEqual(["a 0 0.50", "b 0 0.50"]);
+  expect(used("id", "", behind)).toEqual(["plain 0 1.00", "a 1 0.50", "b 1 0.50"]);
+  expect(used("", strict)).toEqual([]);
+  expect(used("", "")).toEqual(["plain 0 1.00", "a 1 0.33", "c 1 0.67"]);
 });

@@ -13,10 +13,12 @@
   import StaleNote from "../../editor/StaleNote.svelte";
   import { href, route, setParams } from "../../shell/router.svelte";
   import { nodeService } from "../services/catalog";
+  import { readService } from "../services/instances";
   import { planOfLookup, type Plan } from "../services/reach";
   import Regions from "../services/Regions.svelte";
   import { destination, destinationName, pathOfRoute, pathsOfGateway, type Destination } from "../traffic/paths";
   import { idOf, upstreamsOf, usesRoutes, type Namespace } from "./served";
+  import { planOfProxy } from "./skipped";
 
   interface Props {
     proxy: Proxy;
@@ -59,6 +61,17 @@
       : api.get<LookupResponse>(`/lookup/${name}`, params).then(planOfLookup);
   }
   const plan = query(() => (service && explains !== undefined ? readPlan(service) : undefined), { poll: 2000 });
+
+  // A plan does not say which instances are in the mesh without a sidecar.
+  const tenant = $derived(where.tenant);
+  const mayGet = $derived(!!service && may("get", "service", service, { tenant, namespace }));
+  const stored = query(() => (service && mayGet ? readService(service, { tenant, namespace }) : undefined), {
+    poll: 5000,
+  });
+  const estimate = $derived(
+    "This proxy skips instances that other clients use, so its tiers and shares are estimated from theirs." +
+      (stored.data ? "" : " The instances could not be read, so a proxyless one counts as having no sidecar."),
+  );
 </script>
 
 <Load query={services}>
@@ -77,7 +90,10 @@
     <Load query={plan}>
       {#snippet children(planned)}
         <StaleNote copies={planned.endpoints.map(({ endpoint }) => endpoint?.source)} />
-        <Regions plan={planned} />
+        {#if mayGet === false || stored.data || stored.error}
+          {@const own = planOfProxy(proxy, planned, stored.data?.instances ?? [])}
+          <Regions plan={own ?? planned} note={own && estimate} />
+        {/if}
       {/snippet}
     </Load>
   {:else}

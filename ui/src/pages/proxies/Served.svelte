@@ -18,7 +18,7 @@
   let { proxy, tab }: { proxy: Proxy; tab: string } = $props();
 
   // The proxy is a new object after each poll, which must not repeat the reads.
-  const { tenant, namespace, gateway: name } = $derived(proxy);
+  const { tenant, namespace, role, gateway: name } = $derived(proxy);
   const status = $derived(proxyState(proxy));
   const unreported = $derived(proxy.role !== "grpc" && !name && !proxy.listen && !proxy.service);
   const gateway = query(() => (name ? readGateway({ tenant, namespace }, name) : Promise.resolve(null)), {
@@ -31,7 +31,7 @@
   const mayList = $derived(maySome("list", "route", where));
   const wanted = $derived(tab !== "listeners" && gateway.data !== undefined && mayList !== undefined);
   const routes = query(
-    () => (!wanted ? undefined : routed && mayList ? readRoutes(where, gateway.data) : Promise.resolve([])),
+    () => (!wanted ? undefined : routed && mayList ? readRoutes(role, where, gateway.data) : Promise.resolve([])),
     { on: (change) => change.kind === "route" && idOf(change) === idOf(where) },
   );
 

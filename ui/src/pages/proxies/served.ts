@@ -3,6 +3,7 @@ import { api } from "../../api/http";
 import { listOf } from "../../api/lists";
 import type { Gateway, GetResourceResponse, Proxy, Route } from "../../api/types";
 import { destination, servedBy, servesRoutes, type Destination } from "../traffic/paths";
+import { follows } from "./skipped";
 
 export interface Namespace {
   tenant: string;
@@ -61,7 +62,7 @@ function throughGateway(routes: Route[], gateway: Gateway, id: string): Route[] 
     .filter(({ hosts }) => hosts.length);
 }
 
-export async function readRoutes(where: Namespace, gateway?: Gateway | null): Promise<Route[]> {
+export async function readRoutes(role: string, where: Namespace, gateway?: Gateway | null): Promise<Route[]> {
   const routes = await listOf("route", where);
-  return gateway ? throughGateway(routes, gateway, idOf(where)) : routes.filter(({ listeners }) => !listeners.length);
+  return gateway ? throughGateway(routes, gateway, idOf(where)) : routes.filter((route) => follows(role, route));
 }

@@ -10,8 +10,8 @@
   import { hostPort } from "./health";
   import type { Plan } from "./reach";
 
-  /** With `past`, the plan comes from the timeline, which does not keep the ages of records. */
-  let { plan, past = false }: { plan: Plan; past?: boolean } = $props();
+  /** With `past`, the plan comes from the timeline, which does not keep the ages of records. `note` replaces the regions. */
+  let { plan, past = false, note }: { plan: Plan; past?: boolean; note?: string } = $props();
 
   const reachability: Record<string, [Tone, string]> = {
     REGION_STATE_UNSPECIFIED: ["neutral", "Unknown"],
@@ -36,7 +36,9 @@
   description={sentence(plan.rule)}
   flush
 >
-  {#if plan.limited}
+  {#if note}
+    <p class="note">{note}</p>
+  {:else if plan.limited}
     <p class="note">
       The tiers below show the order. The state and cost of each region require <code>list</code> on all routes.
     </p>
