@@ -114,16 +114,16 @@ test("a proxy of a gateway shows its listeners, routes and endpoints", async ({ 
 });
 
 test("a sidecar shows its ports and the services that it can call", async ({ page, dev, programs }) => {
-  const [listen, upstream] = [await freePort(), await freePort()];
+  const [listen, upstream, inbound] = [await freePort(), await freePort(), await freePort()];
   await dev.sh(`supercluster namespace create beside
-    supercluster service register web -n beside --id web-1 --address 127.0.0.1 --port 7001 --sidecar-port ${await freePort()}
+    supercluster service register web -n beside --id web-1 --address 127.0.0.1 --port 7001 --sidecar-port ${inbound}
     supercluster service register db -n beside --id db-1 --address 127.0.0.1 --port 7003`);
   const flags = `--service web --instance web-1 --listen 127.0.0.1:${listen} --upstream db=${upstream} --zone a`;
   await programs.envoy(dev, "web-1", `-n beside ${flags}`);
   await page.goto(dev.url("proxies/web-1?namespace=beside&tab=listeners"));
   await expect(page.getByRole("table", { name: "Listeners" }).locator("tbody tr")).toContainText([
     `127.0.0.1:${listen}`,
-    "the sidecar port of web-1",
+    new RegExp(`port ${inbound}\\s*http\\s*Calls to web`),
     new RegExp(`127.0.0.1:${upstream}\\s*tcp\\s*db`),
   ]);
   await review(page, "proxies-sidecar");

@@ -1,4 +1,7 @@
 <script lang="ts">
+  import { may } from "../../api/access.svelte";
+  import { query } from "../../api/query.svelte";
+  import { session } from "../../api/session.svelte";
   import type { Gateway, Proxy } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
@@ -7,6 +10,7 @@
   import Table from "../../components/Table.svelte";
   import { href } from "../../shell/router.svelte";
   import { hostPort } from "../services/health";
+  import { readService } from "../services/instances";
   import Destinations from "../traffic/Destinations.svelte";
   import { pathsOfGateway, type Destination, type Path } from "../traffic/paths";
   import { upstreamsOf } from "./served";
@@ -27,6 +31,26 @@
     paths?: Pick<Path, "hosts" | "branches" | "answer">[];
   }
 
+  // The inbound listener of a sidecar comes from its instance and its service.
+  const { tenant, namespace, service } = $derived(proxy);
+  const inbound = $derived(proxy.role === "sidecar" && !!proxy.instance && !proxy.transparent);
+  const mayGet = $derived(inbound && may("get", "service", service, { tenant, namespace }));
+  const stored = query(() => (mayGet ? readService(service, { tenant, namespace }) : undefined), { poll: 5000 });
+
+  function inboundRow({ instance, guest_from }: Proxy): Row {
+    const row = { name: "inbound", address: "–", protocol: "–", serves: `Calls to ${service}` };
+    const home = guest_from || session.user?.region;
+    const port = stored.data?.instances.find(({ id, region }) => id === instance && region === home)?.sidecar_port;
+    if (port) {
+      const protocol = enumText(stored.data?.service?.protocol ?? "", "PROTOCOL_").replace("unspecified", "http");
+      return { ...row, address: `port ${port}`, protocol };
+    }
+    if (stored.data || stored.error?.kind === "not-found") {
+      return { ...row, serves: `Nothing, because ${instance} is not registered with a sidecar port` };
+    }
+    return mayGet === false || stored.error ? { ...row, serves: `${row.serves}, which could not be read` } : row;
+  }
+
   const ofGateway = (gateway: Gateway): Row[] =>
     gateway.listeners.map((listener) => {
       const { name, address, port, http3, redirect_https } = listener;
@@ -41,7 +65,7 @@
       };
     });
 
-  function ofBootstrap({ role, listen, transparent, service, instance }: Proxy): Row[] {
+  function ofBootstrap({ role, listen, transparent }: Proxy): Row[] {
     const rows: Row[] = [];
     const add = (name: string, address: string, protocol: string, serves: string) =>
       rows.push({ name, address, protocol, serves });
@@ -51,8 +75,8 @@
     if (transparent) {
       add("outbound", "port 15001", "any", "Redirected connections of the application");
       add("inbound", "port 15006", "any", `Redirected calls to ${service}`);
-    } else if (instance && role === "sidecar") {
-      add("inbound", `the sidecar port of ${instance}`, `that of ${service}`, `Calls to ${service}`);
+    } else if (inbound) {
+      rows.push(inboundRow(proxy));
     }
     for (const { address, to } of upstreamsOf(proxy)) {
       const branches = [{ to, share: 1, mirror: false }];
