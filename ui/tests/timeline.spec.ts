@@ -60,6 +60,14 @@ test("the timeline has filters, a period and past states, also of a deleted serv
   await page.getByLabel("From").fill("2999-01-01T00:00:01");
   await expect(page.getByRole("alert")).toContainText("is in the future");
 
+  await page.getByLabel("From").fill("2001-02-03T04:05:06");
+  await page.getByLabel("Until").fill("2999-01-01T00:00:01");
+  await expect(page.getByText("so it starts with the oldest record and ends now")).toBeVisible();
+  await expect(events.first()).toContainText(/web-2\s+deregistered/);
+  await expect(page.getByTestId("command")).not.toContainText(/--since|--until/);
+  await page.getByLabel("Until").fill("2002-01-01T00:00:01");
+  await expect(page.getByRole("alert")).toContainText("before the retention period");
+
   // Without `list` on routes, the past state comes without its explanation.
   await dev.apply("{kind: role, name: finder, rules: [{verbs: [get, discover], kinds: [service]}]}", "-t history");
   const token = await dev.token("finder", "history", "finder");

@@ -22,6 +22,7 @@
     all: "All that is kept",
     custom: "Between…",
   };
+  const limits = { since: "starts with the oldest record", until: "ends now" };
   const period = $derived(Object.keys(periods).find((id) => id === route.param("time")) ?? "1h");
   const since = $derived(period === "custom" ? route.param("since") : period === "all" ? "" : period);
   const until = $derived(period === "custom" ? route.param("until") : "");
@@ -83,20 +84,25 @@
   <Load query={timeline}>
     {#snippet children(all)}
       {@const events = all.events.filter(matches)}
+      {@const from = all.clamped.includes("since") ? "" : since}
+      {@const to = all.clamped.includes("until") ? "" : until}
       <div class="stack">
         {#if timeline.error}<p class="note warning">The list could not be updated: {timeline.error.message}.</p>{/if}
+        {#if period === "custom" && all.clamped.length}
+          <p class="note info">
+            The period is limited to what is kept, so it {all.clamped.map((end) => limits[end]).join(" and ")}.
+          </p>
+        {/if}
         <Events {name} {events} gaps={all.gaps} />
         <p class="row muted">
           {type || text ? `${events.length} of ` : ""}{count(all.events.length, "change")}
-          from {clock(all.since)} until {until ? clock(until) : "now"}.
+          from {clock(all.since)} until {to ? clock(to) : "now"}.
           {#if all.truncated}
             The period may have older ones.
             <button class="small" onclick={() => (loaded = { range, pages: all.pages + 1 })}>Load older changes</button>
           {/if}
         </p>
-        <Command
-          text={cli("timeline", name, !!since && ["--since", since], !!until && ["--until", until], scopeFlags())}
-        />
+        <Command text={cli("timeline", name, !!from && ["--since", from], !!to && ["--until", to], scopeFlags())} />
       </div>
     {/snippet}
   </Load>

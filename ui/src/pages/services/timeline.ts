@@ -13,8 +13,9 @@ export interface Search extends Where {
   pages?: number;
 }
 
-/** Unlike in a response, the newest event is first. */
-export type Timeline = GetTimelineResponse & { pages: number };
+/** Unlike in a response, the newest event is first. `clamped` has the ends of the period that lie beyond what is kept. */
+export type Timeline = GetTimelineResponse & { pages: number; clamped: End[] };
+type End = "since" | "until";
 
 export const types = ["instance", "health", "region", "policy", "drain", "spill"];
 
@@ -38,15 +39,23 @@ export function fold(events: TimelineEvent[]): TimelineEvent[][] {
   return runs.flatMap((run, i) => (run.length < shortestRun ? [[events[i]]] : run[0] === events[i] ? [run] : []));
 }
 
+/** The errors for a period that is too wide. One that lies entirely outside of what is kept remains an error. */
+const beyond: Record<End, string> = { since: "before the retention period", until: "in the future" };
+
 async function read({ name, pages: least = 1, ...params }: Search): Promise<Timeline> {
   const get = () => api.get<GetTimelineResponse>(`/timeline/${encodeURIComponent(name)}`, { ...params, limit: 1000 });
-  let page = await get().catch((error: unknown) => {
-    // The server rejects a duration that is longer than its retention period.
-    if (ApiError.from(error).field !== "since" || !/^\d+[mh]$/.test(params.since)) throw error;
-    params.since = "";
-    return get();
-  });
-  const all = { ...page, events: [...page.events].reverse(), pages: 1 };
+  // Only the server knows its clock and its retention period. Without an end, it uses the limit of what is kept.
+  const clamped: End[] = [];
+  const first = (): Promise<GetTimelineResponse> =>
+    get().catch((error: unknown) => {
+      const { field, message } = ApiError.from(error);
+      if ((field !== "since" && field !== "until") || !params[field] || !message.includes(beyond[field])) throw error;
+      params[field] = "";
+      clamped.push(field);
+      return first();
+    });
+  let page = await first();
+  const all = { ...page, events: [...page.events].reverse(), pages: 1, clamped };
   while (page.truncated && all.pages < least + extraPages) {
     if (all.pages >= least && fold(all.events).length >= enoughRows) break;
     // The next page repeats the events at the boundary. If they fill a page, it must start before them.
@@ -68,7 +77,8 @@ export function followTimeline(search: () => Search): Query<Timeline> {
   let polls = 0;
   const timeline: Query<Timeline> = query(() => read(search()), {
     poll: 5000,
-    pollIf: () => !search().until && ++polls % (timeline.data?.pages ?? 1) === 0,
+    pollIf: () =>
+      (!search().until || !!timeline.data?.clamped.includes("until")) && ++polls % (timeline.data?.pages ?? 1) === 0,
     keep: true,
   });
   return timeline;
