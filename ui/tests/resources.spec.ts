@@ -159,14 +159,34 @@ test("the list of routes has hosts, paths and destinations, and filters by them"
 {kind: route, namespace: route-list, name: a, hosts: [shop.example, b.example, c.example, d.example], prefix: /cart,
   backends: [{service: cart, weight: 3}, {service: next, weight: 1}]}
 ---
-{kind: route, namespace: route-list, name: b, hosts: ["*"], match: {path: /ping}, answer: {status: 204}}`);
+{kind: route, namespace: route-list, name: b, hosts: ["*"], match: {path: /ping}, answer: {status: 204}}
+---
+{kind: route, namespace: route-list, name: c, hosts: [old.example], redirect: {scheme: https, host: new.example, status: 301}}
+---
+{kind: route, namespace: route-list, name: d, hosts: [own.example], to: ["127.0.0.1:11500"]}
+---
+{kind: route, namespace: route-list, name: e, hosts: [own.example], prefix: /admin,
+  match: {clients: [10.0.0.0/8], except: {methods: [DELETE]}}, backends: [{service: cart, weight: 3}, {status: 503}]}`);
   await page.goto(dev.url("resources/route?namespace=route-list"));
   const split = page.getByRole("row", { name: /^a shop.example .*and 1 more \/cart cart 75% next 25%/ });
   const answer = page.getByRole("row", { name: /^b \* \/ping responds with 204/ });
   await expect(split).toBeVisible();
   await expect(answer).toBeVisible();
   await review(page, "resources-routes");
-  await page.getByLabel("Filter by name, host, path or service").fill("d.example");
+  const filter = page.getByLabel("Filter by name, host, path or destination");
+  await filter.fill("d.example");
   await expect(answer).toBeHidden();
   await expect(split).toBeVisible();
+
+  const rows = page.getByRole("table", { name: "Routes" }).locator("tbody tr");
+  for (const [text, row] of [
+    ["new.example", "redirects with 301 to https://new.example"],
+    [":11500", "127.0.0.1:11500"],
+    ["10.0.0", "/admin if client in 10.0.0.0/8 unless method DELETE"],
+    ["503", /cart\s*75%\s*responds with 503 to 25% of the requests/],
+  ] as const) {
+    await filter.fill(text);
+    await expect(rows).toHaveCount(1);
+    await expect(rows).toContainText(row);
+  }
 });

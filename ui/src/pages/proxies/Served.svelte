@@ -2,18 +2,19 @@
 <script lang="ts">
   import { maySome } from "../../api/access.svelte";
   import { query } from "../../api/query.svelte";
-  import type { Proxy } from "../../api/types";
+  import type { Proxy, Route } from "../../api/types";
   import Field from "../../components/Field.svelte";
   import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import { route, setParams, withParams } from "../../shell/router.svelte";
+  import { changesAddresses, restoreAddresses } from "../traffic/addresses";
   import type { Destination } from "../traffic/paths";
   import Endpoints from "./Endpoints.svelte";
   import Listeners from "./Listeners.svelte";
   import { proxyState } from "./proxy";
   import Routes from "./Routes.svelte";
-  import { idOf, namespacesOf, readGateway, readRoutes, usesRoutes } from "./served";
+  import { idOf, namespacesOf, readGateway, readRoutes, usesRoutes, type Namespace } from "./served";
 
   let { proxy, tab }: { proxy: Proxy; tab: string } = $props();
 
@@ -29,11 +30,19 @@
   const where = $derived(namespaces.find((one) => idOf(one) === route.param("of")) ?? namespaces[0]);
   const routed = $derived(!!name || usesRoutes(proxy));
   const mayList = $derived(maySome("list", "route", where));
-  const wanted = $derived(tab !== "listeners" && gateway.data !== undefined && mayList !== undefined);
-  const routes = query(
-    () => (!wanted ? undefined : routed && mayList ? readRoutes(role, where, gateway.data) : Promise.resolve([])),
-    { on: (change) => change.kind === "route" && idOf(change) === idOf(where) },
+  const withAddresses = $derived(maySome("list", "service", where));
+  const wanted = $derived(
+    tab !== "listeners" && gateway.data !== undefined && mayList !== undefined && withAddresses !== undefined,
   );
+  async function read(where: Namespace): Promise<Route[]> {
+    const all = await readRoutes(role, where, gateway.data);
+    if (withAddresses) await restoreAddresses(all, where);
+    return all;
+  }
+  const routes = query(() => (!wanted ? undefined : routed && mayList ? read(where) : Promise.resolve([])), {
+    on: (change): boolean =>
+      (change.kind === "route" && idOf(change) === idOf(where)) || changesAddresses(change, routes.data),
+  });
 
   const link = (to: Destination): string =>
     withParams({ tab: "endpoints", to: to.id, q: "", of: tab === "routes" && route.param("of") });

@@ -18,6 +18,7 @@
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import type { Version } from "../../editor/types";
   import { route, scope, setParams } from "../../shell/router.svelte";
+  import { changesAddresses, restoreAddresses } from "../traffic/addresses";
   import { contains, pathOfRoute } from "../traffic/paths";
   import RouteCells, { routeColumns } from "../traffic/RouteCells.svelte";
 
@@ -40,7 +41,10 @@
 
   type Row = Version & { route?: Route };
   const ofRoutes = $derived(kind.name === "route");
-  const filterLabel = $derived(ofRoutes ? "Filter by name, host, path or service" : "Filter by name");
+  const filterLabel = $derived(ofRoutes ? "Filter by name, host, path or destination" : "Filter by name");
+  const withAddresses = $derived(ofRoutes && maySome("list", "service", { tenant, namespace }));
+
+  const routesOf = (rows: { route?: Route }[] = []): Route[] => rows.flatMap(({ route }) => route ?? []);
 
   async function list(tenant: string, namespace: string, pages: number): Promise<{ rows: Row[]; more: boolean }> {
     let more = false;
@@ -56,6 +60,7 @@
       more ||= !!page_token;
       return part;
     });
+    if (withAddresses) await restoreAddresses(routesOf(found), { tenant, namespace });
     return {
       rows: found
         .map((resource) => ({ ...versionOf(kind, resource), route: resource.route }))
@@ -64,7 +69,9 @@
     };
   }
 
-  const resources = query(() => list(tenant, namespace, pages), { on: (change) => concerns(all, change) });
+  const resources = query(() => (withAddresses === undefined ? undefined : list(tenant, namespace, pages)), {
+    on: (change): boolean => concerns(all, change) || changesAddresses(change, routesOf(resources.data?.rows)),
+  });
   const text = $derived(filter.trim().toLowerCase());
   const matches = ({ name, route }: Row): boolean =>
     route ? contains(pathOfRoute(route), text) : name.toLowerCase().includes(text);

@@ -2,7 +2,7 @@
 <script lang="ts">
   import Name from "../../components/Name.svelte";
   import { href, scope } from "../../shell/router.svelte";
-  import { destinationName, shareText, type Destination, type Path } from "./paths";
+  import { anyOf, destinationName, shareText, type Destination, type Path } from "./paths";
 
   interface Props {
     path: Pick<Path, "branches" | "answer">;
@@ -14,8 +14,10 @@
 
 {#each path.branches as branch, i (i)}
   <div>
-    <a href={link(branch.to)}><Name value={destinationName(branch.to, scope.namespace)} /></a>
-    {#if path.branches.length > 1}<span class="muted nowrap">{shareText(branch)}</span>{/if}
+    <a href={link(branch.to)}>
+      <Name value={branch.addresses ? anyOf(branch.addresses) : destinationName(branch.to, scope.namespace)} />
+    </a>
+    {#if path.branches.length > 1 || branch.share < 1}<span class="muted nowrap">{shareText(branch)}</span>{/if}
   </div>
 {/each}
 {#if path.answer}<span class="muted"><Name value={path.answer} /></span>{/if}

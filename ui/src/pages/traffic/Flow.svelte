@@ -15,6 +15,7 @@
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import StaleNote from "../../editor/StaleNote.svelte";
   import { href, inScope, route, scope, setParams } from "../../shell/router.svelte";
+  import { changesAddresses, restoreAddresses } from "./addresses";
   import FlowDiagram from "./FlowDiagram.svelte";
   import { buildGraph, type Plan } from "./graph";
   import { contains, pathOfRoute, pathsOfGateway, type Destination, type Path } from "./paths";
@@ -33,11 +34,14 @@
         ApiError.from(error).kind === "denied" ? [] : Promise.reject(error),
       ),
     ]);
+    await restoreAddresses(routes, where);
     const records = [...gateways.map((gateway) => ({ ...gateway, kind: "gateway" })), ...routes];
-    return { records, gateways, paths: [...routes.map(pathOfRoute), ...gateways.flatMap(pathsOfGateway)] };
+    return { records, routes, gateways, paths: [...routes.map(pathOfRoute), ...gateways.flatMap(pathsOfGateway)] };
   }
   const configuration = query(readConfiguration, {
-    on: (change) => inScope(change) && ["route", "gateway"].includes(change.kind),
+    on: (change): boolean =>
+      (inScope(change) && ["route", "gateway"].includes(change.kind)) ||
+      changesAddresses(change, configuration.data?.routes),
   });
 
   const measured = $derived(may("list", "proxy"));

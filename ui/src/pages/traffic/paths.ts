@@ -1,5 +1,5 @@
 // Reduces routes and forwarding listeners to one form: what they match, and where that goes.
-import type { Gateway, Route } from "../../api/types";
+import type { Gateway, Redirect, Route } from "../../api/types";
 import { percent } from "../../charts/format";
 import { enumText } from "../../components/format";
 
@@ -18,6 +18,8 @@ export interface Branch {
   share: number;
   /** The destination receives copies, and its responses are discarded. */
   mirror: boolean;
+  /** The backends of a route that was written with `to`, for which the service stands. */
+  addresses?: string[];
 }
 
 export interface Path {
@@ -60,11 +62,20 @@ function sharesOf(backends: (Target & { weight?: number })[], namespace: string)
 
 function branchesOf(route: Route): Branch[] {
   const branches = sharesOf(route.service ? [route] : route.backends, route.namespace);
+  if (route.to.length) branches[0].addresses = route.to;
   for (const mirror of route.mirror ? [route.mirror, ...route.mirrors] : route.mirrors) {
     branches.push({ to: destination(mirror, route.namespace), share: (mirror.percent ?? 100) / 100, mirror: true });
   }
   return branches;
 }
+
+/** Joins alternatives, of which it names the first few. */
+export const anyOf = (values: string[]): string =>
+  values.slice(0, 3).join(", ") + (values.length > 3 ? ` (+${values.length - 3})` : "");
+const labelled = (label: string, values: string[] = []): string[] =>
+  values.length ? [`${label} ${anyOf(values)}`] : [];
+const compared = (what: string, sign: string, values: Record<string, string> = {}): string[] =>
+  Object.entries(values).map(([name, value]) => `${what} ${name} ${sign} ${value}`);
 
 function matchesOf({ hosts, prefix, match, listeners, priority, order }: Route): string {
   const path =
@@ -75,16 +86,26 @@ function matchesOf({ hosts, prefix, match, listeners, priority, order }: Route):
     prefix ||
     "/";
   const host = hosts.includes("*") ? "" : hosts[0] + (hosts.length > 1 ? ` (+${hosts.length - 1}) ` : "");
-  const conditions = [match?.headers, match?.header_patterns, match?.query, match?.query_patterns].flatMap((map) =>
-    Object.keys(map ?? {}),
-  );
-  if (match?.host_pattern) conditions.push("host");
-  if (match?.clients.length) conditions.push("client");
+  const conditions = [
+    ...compared("header", "=", match?.headers),
+    ...compared("header", "~", match?.header_patterns),
+    ...compared("query", "=", match?.query),
+    ...compared("query", "~", match?.query_patterns),
+    ...labelled("host ~", match?.host_pattern ? [match.host_pattern] : []),
+    ...labelled("client in", match?.clients),
+  ];
+  const exceptions = [
+    ...labelled("method", match?.except?.methods),
+    ...labelled("path ~", match?.except?.paths),
+    ...compared("header", "~", match?.except?.header_patterns),
+    ...labelled("host ~", match?.except?.host_patterns),
+    ...labelled("client in", match?.except?.clients),
+  ];
   return [
     match?.methods.join(","),
     host + path,
-    conditions.length && `if ${conditions.join(", ")}`,
-    match?.except && "with exceptions",
+    conditions.length && `if ${conditions.join(" and ")}`,
+    exceptions.length && `unless ${exceptions.join(" or ")}`,
     listeners.length && `on ${listeners.join(", ")}`,
     priority && `(priority ${priority})`,
     order && `(order ${order})`,
@@ -93,18 +114,32 @@ function matchesOf({ hosts, prefix, match, listeners, priority, order }: Route):
     .join(" ");
 }
 
+/** Describes the target of a redirect. An ellipsis stands for a part of the request's URL. */
+function targetOf({ url, scheme, host, port, path, prefix, regex, substitution, drop_query }: Redirect): string {
+  const origin = scheme || host || port ? `${scheme && `${scheme}://`}${host || "…"}${port ? `:${port}` : ""}` : "";
+  const target = url || origin + (path || (prefix && `${prefix}…`)) || "the same URL";
+  return target + (regex && `, replacing ${regex} with "${substitution}"`) + (drop_query ? ", without the query" : "");
+}
+
+/** Returns the share of the backends that respond with a status, and their statuses. */
+function refusalsOf(backends: Route["backends"]): { share: number; statuses: number[] } {
+  const weigh = (some: Route["backends"]): number => some.reduce((sum, { weight = 1 }) => sum + weight, 0);
+  const refusing = backends.filter(({ status, weight }) => status && weight !== 0);
+  return { share: weigh(refusing) / (weigh(backends) || 1), statuses: refusing.map(({ status }) => status) };
+}
+
 function answerOf({ redirect, answer, files, service, backends }: Route): string {
   if (files) return `serves files from ${files.root}${service && " first"}`;
-  if (redirect) return "redirects";
-  const statuses = backends.flatMap(({ status }) => status || []);
-  if (statuses.length)
-    return `responds with ${statuses.join(", ")}${statuses.length < backends.length ? " in part" : ""}`;
+  if (redirect) return `redirects with ${redirect.status || 302} to ${targetOf(redirect)}`;
+  const { share, statuses } = refusalsOf(backends);
+  if (share)
+    return `responds with ${statuses.join(", ")}${share < 1 ? ` to ${shareText({ share })} of the requests` : ""}`;
   return answer ? `responds with ${answer.status || 200}` : "";
 }
 
 function closesOf(backends: Route["backends"]): string {
-  if (!backends.some(({ status }) => status)) return "";
-  return backends.every(({ status }) => status) ? "closes connections" : "closes some connections";
+  const { share } = refusalsOf(backends);
+  return !share ? "" : share < 1 ? `closes ${shareText({ share })} of the connections` : "closes connections";
 }
 
 export const pathOfRoute = (route: Route): Path => ({
@@ -138,14 +173,18 @@ export const pathsOfGateway = (gateway: Gateway): Path[] =>
   );
 
 /** Formats a share. One that is almost everything is not rounded up to 100%. */
-export function shareText({ share, mirror }: Branch): string {
+export function shareText({ share, mirror }: { share: number; mirror?: boolean }): string {
   const text =
     share > 0.1 ? `${Math.min(Math.round(share * 1000) / 10, share < 1 ? 99.9 : 100)}%` : percent(100 * share);
   return mirror ? `copy ${text}` : text;
 }
 
-/** Reports whether the name, a host, the path or a service contains a lowercase text. */
+/** Reports whether the name, a host, the path or a destination contains a lowercase text. */
 export const contains = (path: Path, text: string): boolean =>
-  [path.name, path.matches, ...path.hosts, ...path.branches.map(({ to }) => to.service)].some((part) =>
-    part.toLowerCase().includes(text),
-  );
+  [
+    path.name,
+    path.matches,
+    path.answer,
+    ...path.hosts,
+    ...path.branches.flatMap(({ to, addresses = [] }) => [to.service, ...addresses]),
+  ].some((part) => part.toLowerCase().includes(text));
