@@ -35,13 +35,16 @@ func (c *Controller) Start(ctx context.Context, req Request) (*pb.DrainReport, e
 	if err != nil {
 		return nil, err
 	}
-	report, err := c.gather(ctx, v, &pb.DrainQuestion{Preview: public(d)}, req.Visible)
+	// The checks cover all services, also those that the caller may not read.
+	whole, err := c.gather(ctx, v, &pb.DrainQuestion{Preview: public(d)}, func(registry.ServiceKey) bool { return true })
 	if err != nil {
 		return nil, err
 	}
-	for _, rows := range byService(report.GetServices()) {
+	for _, rows := range byService(whole.GetServices()) {
 		fit(rows, describe(v, d, nil))
 	}
+	report := proto.CloneOf(whole)
+	report.Services = slices.DeleteFunc(report.GetServices(), func(row *pb.DrainedService) bool { return !req.Visible(serviceOf(row)) })
 	if req.GetDryRun() {
 		report = c.present(v, d, report)
 		report.Drain.Id, report.Drain.State = "", ""
@@ -52,10 +55,10 @@ func (c *Controller) Start(ctx context.Context, req Request) (*pb.DrainReport, e
 		if d, running, err = c.orderFor(c.cfg.Views.View(), req); err != nil || running {
 			return err
 		}
-		if err := overloads(d, report); err != nil {
+		if err := overloads(d, whole, req.Visible); err != nil {
 			return err
 		}
-		d.Verify = needsVerifying(v, d, report)
+		d.Verify = needsVerifying(v, d, whole)
 		return c.step(ctx, proto.CloneOf(d))
 	}); err != nil {
 		return nil, err
@@ -84,15 +87,19 @@ func pausedBefore(v *registry.View, d *pb.Drain) *pb.Drain {
 }
 
 // overloads rejects a drain that does not fit, if it can neither yield to the load nor approach it in steps.
-func overloads(d *pb.Drain, preview *pb.DrainReport) error {
+func overloads(d *pb.Drain, preview *pb.DrainReport, visible Visible) error {
 	row := first(preview.GetServices(), func(row *pb.DrainedService) bool {
 		return row.GetUtilization() > 1 && row.GetAfter() < row.GetBefore() && (row.GetFixed() || d.GetZone() != "")
 	})
 	if row == nil || d.GetUndrain() || d.GetEnds() != nil || d.GetOver() != nil && d.GetPercent() < 100 {
 		return nil
 	}
-	return fault.New(fault.Conflict, "the traffic of %s/%s/%s does not fit: it needs %.0f%% of the remaining capacity", row.GetTenant(), row.GetNamespace(), row.GetName(), 100*row.GetUtilization()).
-		WithHint("add instances, or use --over, so that the drain pauses when errors rise")
+	const hint = "add instances, or use --over, so that the drain pauses when errors rise"
+	if !visible(serviceOf(row)) {
+		return fault.New(fault.Conflict, "the traffic of a service that you may not read does not fit").WithHint(hint)
+	}
+	return fault.New(fault.Conflict, "the traffic of %s/%s/%s does not fit: it needs %.0f%% of the remaining capacity",
+		row.GetTenant(), row.GetNamespace(), row.GetName(), 100*row.GetUtilization()).WithHint(hint)
 }
 
 func (req Request) checkTimes() error {

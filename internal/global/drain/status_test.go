@@ -88,3 +88,14 @@ func TestWarnings_PredictThatTheAuthorKeepsItsDrain(t *testing.T) {
 		}
 	}
 }
+
+func TestOverloads_RejectsWithoutNamingAHiddenService(t *testing.T) {
+	row := &pb.DrainedService{Name: "billing", Before: 1, Utilization: proto.Float64(2)}
+	for _, readable := range []bool{true, false} {
+		preview := &pb.DrainReport{Services: []*pb.DrainedService{row}}
+		err := overloads(&pb.Drain{Zone: "a"}, preview, func(registry.ServiceKey) bool { return readable })
+		if err == nil || strings.Contains(err.Error(), "billing") != readable {
+			t.Errorf("readable %v: got %v", readable, err)
+		}
+	}
+}
