@@ -258,7 +258,8 @@ func (c *Client) refuseStreams() {
 
 // control implements side.
 func (c *Client) control(f wire.Frame) {
-	if f.Header().Type == wire.FramePing && !c.warned.IsZero() {
+	ping, ok := f.(*wire.PingFrame)
+	if ok && ping.Data[7] != wakingPing && !c.warned.IsZero() {
 		c.refuseStreams()
 	}
 }

@@ -206,6 +206,20 @@ func TestShortUploadKeepsTheResponseThatHasBegun(t *testing.T) {
 	}
 }
 
+// Without a further frame, curl 7 waits forever.
+func TestUploadThatEndsAfterItsResponseGetsAFrame(t *testing.T) {
+	for _, rest := range []string{"", "ab"} {
+		run(t, func(r *rig) {
+			r.serve = func(*message.Request) *message.Response { return respondWith(message.Bytes("refused")) }
+			p, _ := r.rawClient()
+			_ = p.listen().open(1, false, "/", "content-length", "2")
+			equal(r, "pings before the end", p.seen().pings, 0)
+			_ = p.WriteData(1, true, []byte(rest))
+			equal(r, "pings", p.seen().pings, 1)
+		})
+	}
+}
+
 func TestShortUploadWithoutResponseIsReset(t *testing.T) {
 	run(t, func(r *rig) {
 		p, _ := r.rawClient()

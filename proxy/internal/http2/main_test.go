@@ -220,6 +220,7 @@ type peer struct {
 	bodies   map[uint32][]byte
 	resets   map[uint32]wire.ErrCode
 	goAways  []goAway
+	pings    int
 	closed   bool
 }
 
@@ -276,6 +277,8 @@ func (p *peer) record(f wire.Frame) {
 		p.bodies[id] = append(p.bodies[id], f.Data()...)
 	case *wire.RSTStreamFrame:
 		p.resets[id] = f.ErrCode
+	case *wire.PingFrame:
+		p.pings++
 	case *wire.GoAwayFrame:
 		p.goAways = append(p.goAways, goAway{f.LastStreamID, f.ErrCode})
 	}
@@ -288,6 +291,7 @@ func (p *peer) seen() *peer {
 	defer p.mu.Unlock()
 	return &peer{
 		statuses: maps.Clone(p.statuses), bodies: maps.Clone(p.bodies), resets: maps.Clone(p.resets), goAways: p.goAways, closed: p.closed,
+		pings: p.pings,
 	}
 }
 

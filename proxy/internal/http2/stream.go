@@ -16,6 +16,9 @@ import (
 // shortBodyGrace is how long a response may pause after its request has ended short of its length.
 const shortBodyGrace = 5 * time.Second
 
+// wakingPing is the payload of a PING whose answer means nothing.
+const wakingPing = 1
+
 // owner is the request of a client, or the call to a backend.
 type owner interface {
 	// head handles a block that precedes the body. It reports whether it is well-formed.
@@ -154,6 +157,9 @@ func (s *stream) receiveData(data []byte, size int64, end bool) {
 
 // arrived wakes the reader for a part of the message.
 func (s *stream) arrived(end bool) {
+	if end && s.sentEnd && s.responding { // curl 7 notices that such a stream has closed only when it receives another frame
+		s.conn.writeControl(wire.FramePing, 0, 0, 0, wakingPing)
+	}
 	if end && s.length >= 0 && s.received != s.length {
 		s.endShort()
 		return
