@@ -111,7 +111,8 @@ func (s *stages) addGateway(served *registry.View, next *configuration, p Proxy,
 		s.during, s.after = append(s.during, second...), append(s.after, next.ordered[last])
 	}
 	s.removes = slices.ContainsFunc(was.GetListeners(), func(l *pb.GatewayListener) bool {
-		return policy.ServesHTTP(l) && !l.GetRedirectHttps() && counterpart(l, before) == nil
+		twin := counterpart(l, before)
+		return policy.ServesHTTP(l) && !l.GetRedirectHttps() && (twin == nil || twin.GetAddress() != l.GetAddress())
 	})
 }
 
@@ -149,22 +150,32 @@ func restricted(g, other *pb.Gateway, isNew bool) *pb.Gateway {
 	return out
 }
 
-// counterpart returns the listener of a gateway that has the socket of l, or else its name.
+// counterpart returns the listener of a gateway that has the socket of l, or else its name and a socket that overlaps.
 func counterpart(l *pb.GatewayListener, g *pb.Gateway) (found *pb.GatewayListener) {
 	for _, o := range g.GetListeners() {
 		if o.GetPort() == l.GetPort() && o.GetAddress() == l.GetAddress() && (o.GetProtocol() == udp) == (l.GetProtocol() == udp) {
 			return o
 		}
-		if o.GetName() == l.GetName() {
+		if o.GetName() == l.GetName() && o.GetPort() == l.GetPort() && (isWildcard(o) || isWildcard(l)) {
 			found = o
 		}
 	}
 	return found
 }
 
+func isWildcard(l *pb.GatewayListener) bool {
+	address, err := netip.ParseAddr(l.GetAddress())
+	return err != nil || address.IsUnspecified()
+}
+
 // restrict makes l, which is one of two versions of a listener, admit only the clients that both admit. Where no setting can express
 // that, it admits none.
 func restrict(l, was, wanted *pb.GatewayListener) {
+	for _, version := range []*pb.GatewayListener{was, wanted} {
+		if !isWildcard(version) {
+			l.Address = version.GetAddress()
+		}
+	}
 	if was.GetProtocol() != wanted.GetProtocol() || was.GetProxyProtocol() != wanted.GetProxyProtocol() {
 		if policy.ServesHTTP(l) { // the change ends its connections anyway
 			denyAll(l)

@@ -11,23 +11,61 @@ import (
 	"supercluster/registry"
 )
 
-// addConsumers stages the consumers among the records that differ. Those that next lacks are deleted together with the routes.
+// addConsumers stages the consumers among the records that differ. Credentials are revoked before the routes change. Names, plans and new
+// credentials wait only if access policies change too, because waiting fails requests that both versions admit.
 func (s *stages) addConsumers(served *registry.View, next *configuration, differences map[record.Key]bool) {
+	var rulesDiffer, rulesReplaced bool
+	holders := map[string]*pb.Consumer{} // by namespace and the hash of a credential
 	for key := range differences {
-		if key.Kind != record.KindConsumer {
-			continue
-		}
 		in, _ := served.NamespaceNamed(key.Tenant, key.Namespace)
-		name := registry.ConsumerKey{NamespaceKey: in, Name: key.Name}
-		if was := consumerOf(served, name); was != nil {
-			s.before = append(s.before, stored(served, record.KindConsumer, acceptedByBoth(was, consumerOf(next.view, name)))...)
+		if key.Kind == record.KindAccess {
+			rulesDiffer = true
+			for p := range served.TrafficPolicies(key.Kind, in.Tenant, in.Namespace) {
+				rulesReplaced = rulesReplaced || p.Policy.GetName() == key.Name
+			}
+		} else if key.Kind == record.KindConsumer {
+			c := consumerOf(next.view, registry.ConsumerKey{NamespaceKey: in, Name: key.Name})
+			for _, hash := range credentials(c) {
+				holders[hash] = c
+			}
 		}
 	}
+	for key := range differences {
+		in, _ := served.NamespaceNamed(key.Tenant, key.Namespace)
+		name := registry.ConsumerKey{NamespaceKey: in, Name: key.Name}
+		was := consumerOf(served, name)
+		if key.Kind != record.KindConsumer || was == nil {
+			continue
+		}
+		wanted := consumerOf(next.view, name)
+		for _, hash := range credentials(was) {
+			if wanted == nil && !rulesDiffer {
+				wanted = holders[hash] // it was renamed
+			}
+		}
+		both := acceptedByBoth(was, wanted)
+		if rulesDiffer && was.GetPlan() != wanted.GetPlan() {
+			both.Plan = "" // rules can only allow a plan
+		}
+		s.before = append(s.before, stored(served, record.KindConsumer, both)...)
+	}
 	for _, rec := range next.ordered {
-		if rec.Key.Kind == record.KindConsumer && differences[rec.Key] {
+		if rulesReplaced && rec.Key.Kind == record.KindConsumer && differences[rec.Key] {
 			s.after = append(s.after, rec)
 		}
 	}
+}
+
+// credentials returns the hashes of a consumer, which may be nil, each with its namespace.
+func credentials(c *pb.Consumer) (hashes []string) {
+	in := c.GetTenant() + "/" + c.GetNamespace() + "/"
+	for _, key := range c.GetKeys() {
+		hashes = append(hashes, in+key.GetHash())
+	}
+	if c.GetPasswordHash() != "" {
+		hashes = append(hashes, in+c.GetPasswordHash())
+	}
+	return hashes
 }
 
 func consumerOf(v *registry.View, name registry.ConsumerKey) *pb.Consumer {
@@ -37,14 +75,10 @@ func consumerOf(v *registry.View, name registry.ConsumerKey) *pb.Consumer {
 	return nil
 }
 
-// acceptedByBoth returns a consumer with only the credentials that its next version, which may be nil, has too. A consumer whose
-// plan changes has no plan, which is safe because rules can only allow a plan.
+// acceptedByBoth returns a consumer with only the credentials that its next version, which may be nil, has too.
 func acceptedByBoth(was, wanted *pb.Consumer) *pb.Consumer {
 	both := proto.CloneOf(was)
 	both.Keys, both.PasswordHash = nil, ""
-	if was.GetPlan() != wanted.GetPlan() {
-		both.Plan = ""
-	}
 	if wanted.GetDisabled() {
 		return both
 	}

@@ -84,9 +84,25 @@ func TestReload_RestrictsListenersFirst(t *testing.T) {
 			edgeFile("a", outside), edgeFile("b", inside),
 			"web[10.0.0.0/8] [192.0.2.0/24] a, web[10.0.0.0/8] [192.0.2.0/24] b, web[10.0.0.0/8] [] b",
 		},
-		{edgeFile("a", ", address: 127.0.0.1"), edgeFile("b", ", address: '::1'"+inside), "web[10.0.0.0/8] [] a, web[10.0.0.0/8] [] b"},
 		{edgeFile("a", "", second), edgeFile("b", ""), "web[] [] a, web[] [] b"},
 		{edgeFile("a", ""), edgeFile("b", "", second), "web[] [] b, web[] [] open[] [] b"},
+	})
+}
+
+func TestReload_ServesOnlyCommonSocketsWhileAListenerMoves(t *testing.T) {
+	describe := func(_ *registry.View, g *pb.Gateway) (words []string) {
+		for _, l := range g.GetListeners() {
+			if len(l.GetDenyClients()) == 0 {
+				words = append(words, l.GetAddress())
+			}
+		}
+		return words
+	}
+	const all, first, second = ", address: 0.0.0.0", ", address: 127.0.0.1", ", address: 127.0.0.2"
+	expectStates(t, describe, [][3]string{
+		{edgeFile("a", first), edgeFile("b", second), "a, b, 127.0.0.2 b"},
+		{edgeFile("a", all), edgeFile("b", first), "127.0.0.1 a, 127.0.0.1 b"},
+		{edgeFile("a", first), edgeFile("b", all), "127.0.0.1 b, 0.0.0.0 b"},
 	})
 }
 
@@ -159,20 +175,28 @@ func TestReload_RevokesCredentialsFirst(t *testing.T) {
 	}
 	password := func(end string) string { return ", password_hash: '$2a$04$" + strings.Repeat(".", 51) + end + "'" }
 	a, b, one := edgeFile("a", ""), edgeFile("b", ""), withKeys("ann", "", "k1")
+	gold, free := withKeys("ann", ", plan: gold", "k1"), withKeys("ann", ", plan: free", "k1")
+	only := func(plan string) string {
+		return "- {kind: access, name: plans, target: {kind: gateway, name: edge}, api_key: {}, allow: [{plans: [" + plan + "]}]}\n"
+	}
 	expiring := strings.Replace(one, "name: k1", "name: k1, expires: '2020-01-01T00:00:00Z'", 1)
 	expectStates(t, describe, [][3]string{
 		{a + one, b + one, "k1 b"},
 		{a + one, b, "a, b"},
-		{a, b + one, "b, k1 b"},
-		{a + one, b + withKeys("bob", "", "k1"), "a, b, k1 b"},
-		{a + withKeys("ann", "", "k1", "k2"), b + withKeys("ann", "", "k2", "k3"), "k2 a, k2 b, k2 k3 b"},
+		{a, b + one, "k1 b"},
+		{a + one, b + withKeys("bob", "", "k1"), "k1 b"},
+		{a + withKeys("ann", "", "k1", "k2"), b + withKeys("ann", "", "k2", "k3"), "k2 a, k2 k3 b"},
 		{a + one, b + withKeys("ann", ", disabled: true", "k1"), "a, b"},
-		{a + withKeys("ann", ", disabled: true", "k1"), b + one, "b, k1 b"},
 		{a + one, b + expiring, "a, b"},
-		{a + one, b + withKeys("ann", ", plan: gold", "k1"), "k1 b, k1gold b"},
-		{a + withKeys("ann", ", plan: gold", "k1"), b + withKeys("ann", ", plan: free", "k1"), "k1 a, k1 b, k1free b"},
-		{a + withKeys("ann", password("p1"), "k1"), b + withKeys("ann", password("p2"), "k1"), "k1 a, k1 b, k1 p2 b"},
+		{a + withKeys("ann", password("p1"), "k1"), b + withKeys("ann", password("p2"), "k1"), "k1 a, k1 p2 b"},
+		{a + gold, b + free, "k1free b"},
 		{a + one, a + withKeys("ann", ", plan: gold", "k2"), "k2gold a"},
+		// A new policy may refer to a name or a plan, and a changed one may also have allowed more.
+		{a, a + one + only("gold"), "k1 a"},
+		{a + gold, b + free + only("gold"), "k1 a, k1free b"},
+		{a + one, b + withKeys("bob", "", "k1") + only("gold"), "a, k1 b"},
+		{a + only("free"), b + free + only("gold"), "b, k1free b"},
+		{a + gold + only("free"), b + free + only("gold"), "k1 a, k1 b, k1free b"},
 	})
 }
 
