@@ -56,7 +56,7 @@ var listedElsewhere = map[string]string{
 var otherNames = map[string]string{
 	"takeover": "region adopt", "snapshot": "backup", "catalog": "service list", "acl": "rbac", "maint": "service maintenance",
 	"operator": "members", "peering": "federation", "info": "status", "read": "secret get", "write": "secret put",
-	"describe": "get KIND NAME", "edit": "apply -f FILE",
+	"describe": "get KIND NAME", "edit": "apply -f FILE", "connect": "mesh", "leave": "members remove", "policy": "rbac",
 }
 
 // workingForm returns a command that does what the unknown subcommand in args[0] asks for, or "".
