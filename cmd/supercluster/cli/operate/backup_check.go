@@ -163,6 +163,9 @@ func verifyBackups(ctx context.Context, a *cli.App, source *BackupSource, target
 			some, err := verifySpans(ctx, a, source, at.Archive, at.Scheduled)
 			scheduled, wrong = append(scheduled, some...), errors.Join(wrong, err)
 		}
+		for _, f := range at.Encrypted() {
+			a.Remark("warning: %s is not checked, because it is encrypted; specify --age-key", f.Path)
+		}
 		files = append(files, at.Backups()...)
 	}
 	var t cli.Table

@@ -139,6 +139,13 @@ func (l *BackupLocation) Backups() []SingleBackup {
 	return slices.DeleteFunc(slices.Clone(l.Singles), func(f SingleBackup) bool { return !l.IsFile && !hasBackupSuffix(f.Path, l.decrypts) })
 }
 
+// Encrypted returns the Singles that Backups omits because there is no key.
+func (l *BackupLocation) Encrypted() []SingleBackup {
+	return slices.DeleteFunc(slices.Clone(l.Singles), func(f SingleBackup) bool {
+		return l.IsFile || l.decrypts || !strings.HasSuffix(f.Path, backup.Suffix+archive.EncryptedSuffix)
+	})
+}
+
 // CheckHasBackups fails for a directory or a prefix without any backup.
 func (l *BackupLocation) CheckHasBackups() error {
 	switch {

@@ -9,7 +9,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
+	"time"
 
 	"filippo.io/age"
 
@@ -114,8 +117,23 @@ func copyBackup(ctx context.Context, a *cli.App, from manualBackup, w io.Writer,
 	return made, err
 }
 
+const nameTime = "20060102T150405.000Z"
+
+var encryptedName = regexp.MustCompile(`^(.+)-(\d{8}T[\d.]+Z)-r(\d+)` + regexp.QuoteMeta(backup.Suffix+archive.EncryptedSuffix) + `$`)
+
+// HeaderFromName returns the region's name, the time and the revision that `backup create` put in the name of an encrypted file.
+func (f SingleBackup) HeaderFromName() (h backup.Header, ok bool) {
+	parts := encryptedName.FindStringSubmatch(filepath.Base(f.Path))
+	if parts == nil {
+		return h, false
+	}
+	when, err := time.Parse(nameTime, parts[2])
+	revision, invalid := strconv.ParseUint(parts[3], 10, 64)
+	return backup.Header{Region: parts[1], Time: when, Revision: revision}, err == nil && invalid == nil
+}
+
 func (b manualBackup) name(h *backup.Header) string {
-	name := fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format("20060102T150405.000Z"), h.Revision, backup.Suffix)
+	name := fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format(nameTime), h.Revision, backup.Suffix)
 	if len(b.recipients) > 0 {
 		name += archive.EncryptedSuffix
 	}

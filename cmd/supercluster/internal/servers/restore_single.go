@@ -18,16 +18,26 @@ const chooseByName = "specify the file to restore, or select scheduled backups w
 type candidate struct {
 	file operate.SingleBackup
 	backup.Header
+	// unreadable is set if the file cannot be decrypted. The header is then from its name, and has no region ID.
+	unreadable error
 }
 
 // newestSingle returns the backup made by hand that holds the newest state of a location, or nil if
 // the scheduled backups hold it. It fails rather than settle for an older state.
 func newestSingle(at *operate.BackupLocation, cfg *region.RestoreConfig) (*operate.SingleBackup, error) {
-	if files := at.Backups(); len(files) == 1 && len(at.Scheduled) == 0 {
+	files := at.Backups()
+	for _, f := range at.Encrypted() {
+		if _, named := f.HeaderFromName(); named {
+			files = append(files, f)
+		} else {
+			cfg.Progress("warning: " + f.Path + " is skipped, because it is encrypted; specify --age-key to include it")
+		}
+	}
+	if len(files) == 1 && len(at.Scheduled) == 0 {
 		return &files[0], nil
 	}
 	scheduled := slices.DeleteFunc(slices.Clone(at.Scheduled), func(f archive.File) bool { return !ofRegion(cfg, f.Region, f.RegionID) })
-	all, err := candidates(at.Backups(), cfg, len(scheduled) > 0)
+	all, err := candidates(files, cfg, len(scheduled) > 0)
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
@@ -37,18 +47,28 @@ func newestSingle(at *operate.BackupLocation, cfg *region.RestoreConfig) (*opera
 		if !newest.Time.After(last.Time) {
 			return nil, nil
 		}
+		if newest.unreadable != nil {
+			return nil, cannotDecrypt(newest)
+		}
 		if last.RegionID != newest.RegionID[:len(last.RegionID)] || last.Revision > newest.Revision {
 			return nil, ambiguous(newest, last.Name())
 		}
 	}
+	if newest.unreadable != nil {
+		return nil, cannotDecrypt(newest)
+	}
 	// The time proves nothing if the node may have been behind, or if its clock was ahead.
 	doubtful := newest.Local || time.Until(newest.Time) > maxAhead
 	for _, c := range all {
-		if c.RegionID != newest.RegionID || doubtful && c.Revision > newest.Revision {
+		if c.unreadable == nil && c.RegionID != newest.RegionID || doubtful && c.Revision > newest.Revision {
 			return nil, ambiguous(newest, c.file.Path)
 		}
 	}
 	return &newest.file, nil
+}
+
+func cannotDecrypt(newest candidate) error {
+	return fault.Wrap(fault.KindOf(newest.unreadable), newest.unreadable, "cannot read the latest backup, %s", newest.file.Path)
 }
 
 func ambiguous(newest candidate, other string) error {
@@ -61,13 +81,18 @@ func ambiguous(newest candidate, other string) error {
 func candidates(files []operate.SingleBackup, cfg *region.RestoreConfig, scheduled bool) (all []candidate, err error) {
 	for _, f := range files {
 		h, err := readBackupHeader(f)
+		inName, named := f.HeaderFromName()
 		switch {
+		case named && (fault.Is(err, fault.Invalid) || fault.Is(err, fault.Denied)): // no key, or another one
+			if inName.Region == cfg.Region {
+				all = append(all, candidate{f, inName, err})
+			}
 		case err != nil && scheduled:
 			cfg.Progress("warning: " + f.Path + " is skipped: " + err.Error())
 		case err != nil:
 			return nil, fault.Wrap(fault.KindOf(err), err, "cannot determine the latest backup, because %s is unreadable", f.Path).WithHint(chooseByName)
 		case ofRegion(cfg, h.Region, h.RegionID):
-			all = append(all, candidate{f, h})
+			all = append(all, candidate{f, h, nil})
 		}
 	}
 	return all, nil
