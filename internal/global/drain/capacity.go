@@ -59,6 +59,47 @@ func fit(rows []*pb.DrainedService, d *pb.Drain) {
 	}
 }
 
+// keepExcess corrects the rows of one service after fit: a drained region keeps the traffic that would overload the others.
+// The utilization stays that of moving everything.
+func keepExcess(rows []*pb.DrainedService, d *pb.Drain) {
+	if d.GetUndrain() || d.GetZone() != "" {
+		return
+	}
+	var demands []spill.Demand
+	capacity, drained := map[uint64]float64{}, numberOf(d.GetRegion())
+	rows = slices.DeleteFunc(rows, func(row *pb.DrainedService) bool { return row.Utilization == nil })
+	for _, row := range rows {
+		demand := spill.Demand{Region: numberOf(row.GetCallers()), Rate: row.GetRate(), Fixed: row.GetFixed()}
+		for _, s := range row.GetShares() {
+			if s.GetCapacity() >= minCapacity && s.GetCapacity() <= maxCapacity {
+				id := numberOf(s.GetRegion())
+				demand.Options, demand.Shares, capacity[id] = append(demand.Options, id), append(demand.Shares, s.GetBefore()), s.GetCapacity()
+			}
+		}
+		if !demand.Valid() {
+			return
+		}
+		demands = append(demands, demand)
+	}
+	for n, row := range rows {
+		demands[0], demands[n] = demands[n], demands[0]
+		stays := slices.Index(demands[0].Options, drained)
+		if stays < 0 || row.GetFixed() || row.GetAfter() > 0 {
+			continue
+		}
+		shares := spill.SolveDrained(capacity, demands, map[uint64]float64{drained: 1}).Shares
+		if shares[stays] == 0 {
+			continue
+		}
+		row.After = shares[stays]
+		for _, s := range row.GetShares() {
+			if at := slices.Index(demands[0].Options, numberOf(s.GetRegion())); at >= 0 {
+				s.After = shares[at]
+			}
+		}
+	}
+}
+
 // These bound what a member can make the planner compute.
 const minCapacity, maxCapacity, maxRegions = 1e-6, 1e18, 256
 

@@ -45,6 +45,9 @@ func (c *Controller) Start(ctx context.Context, req Request) (*pb.DrainReport, e
 	}
 	report := proto.CloneOf(whole)
 	report.Services = slices.DeleteFunc(report.GetServices(), func(row *pb.DrainedService) bool { return !req.Visible(serviceOf(row)) })
+	for _, rows := range byService(report.GetServices()) {
+		keepExcess(rows, describe(v, d, nil))
+	}
 	if req.GetDryRun() {
 		report = c.present(v, d, report)
 		report.Drain.Id, report.Drain.State = "", ""
