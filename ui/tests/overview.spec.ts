@@ -1,4 +1,5 @@
 import { expect, hostile, review, test } from "./fixtures";
+import { Server } from "./server";
 
 test("the overview shows three regions, their links and the checks", async ({ page, demo }) => {
   await page.goto(demo.url());
@@ -54,15 +55,16 @@ test("a tenant's user sees only that tenant, and how to start", async ({ page, d
 test("the overview finds what makes requests fail, and says what it has checked", async ({ page, dev }) => {
   const clear = page.getByText("No problems found");
   const findings = page.getByRole("list", { name: "Findings" });
-  // The test provides the proxies, the drains and the results of doctor, which other tests of this server affect.
+  // The test provides the proxies, drains, tenants and results of doctor, which other tests of this server affect.
   let [proxies, drains]: object[][] = [[], []];
   await page.route("**/api/v1/proxies?*", (route) => route.fulfill({ json: { proxies } }));
   await page.route("**/api/v1/drains", (route) => route.fulfill({ json: { drains } }));
   await page.route("**/api/v1/doctor", (route) => route.fulfill({ json: { findings: [], members: [] } }));
+  await page.route("**/api/v1/tenants?*", (route) => route.fulfill({ json: { tenants: [{ name: "faults" }] } }));
   await dev.sh("supercluster tenant create faults; supercluster namespace create other -t faults");
   await page.goto(dev.url("?tenant=faults"));
   await expect(clear).toBeVisible();
-  await expect(page.getByText("Services: those of tenant faults that you may list")).toBeVisible();
+  await expect(page.getByText("Services: those that you may list in all tenants")).toBeVisible();
 
   await dev.sh("supercluster service register mail -t faults -n other --address 127.0.0.1 --port 9 --check ttl:1h");
   await dev.apply(
@@ -84,6 +86,64 @@ test("the overview finds what makes requests fail, and says what it has checked"
   await page.goto(dev.url(`?tenant=faults#as=${await dev.token("servers", "*", "servers")}`));
   await expect(clear).toBeVisible();
   await expect(page.getByText("because of your permissions: services, routes, proxies, drains")).toBeVisible();
+});
+
+test.describe("with a server of its own", () => {
+  let own: Server;
+  test.beforeAll(async () => void (own = await Server.dev()));
+  test.afterAll(() => own.close());
+  test.beforeEach(({ page }) =>
+    page.route("**/api/v1/doctor", (route) => route.fulfill({ json: { findings: [], members: [] } })),
+  );
+
+  test("the overview does not report success from old results", async ({ page }) => {
+    const clear = page.getByText("No problems found");
+    await page.goto(own.url());
+    await expect(clear).toBeVisible();
+    // The change stream stays live, so only the missing response can hide the verdict.
+    let resume = () => {};
+    const resumed = new Promise<void>((done) => (resume = done));
+    await page.route("**/api/v1/doctor", (route) => resumed.then(() => route.fallback()));
+    await expect(page.getByText("Checking the regions and services")).toBeVisible();
+    await expect(clear).toBeHidden();
+    resume();
+    await expect(clear).toBeVisible();
+
+    own.process!.kill("SIGSTOP");
+    try {
+      await expect(page.getByText("Offline", { exact: true })).toBeVisible({ timeout: 60_000 });
+      await expect(page.getByText("These results are out of date")).toBeVisible();
+      await expect(clear).toBeHidden();
+    } finally {
+      own.process!.kill("SIGCONT");
+    }
+    await expect(clear).toBeVisible({ timeout: 60_000 });
+  });
+
+  test("the overview checks other tenants, served namespaces and the proxies of gateways", async ({ page }) => {
+    const findings = page.getByRole("list", { name: "Findings" });
+    let proxies: object[] = [];
+    await page.route("**/api/v1/proxies?*", (route) => route.fulfill({ json: { proxies } }));
+    await page.goto(own.url());
+    await expect(page.getByText("No problems found")).toBeVisible();
+    await own.sh(`supercluster tenant create shop
+      supercluster service register mail -t shop --address 127.0.0.1 --port 9 --check ttl:1h`);
+    await expect(findings).toContainText("1 service is critical in tenant shop: default/mail");
+    await expect(findings.getByRole("link", { name: "List the critical" })).toHaveAttribute("href", /tenant=shop/);
+
+    await own.apply(`{kind: gateway, name: edge, proxies: ["*"], listeners: [{name: http, port: 8080}],
+      serves: [{tenant: shop, hosts: [shop.example]}]}`);
+    await expect(findings).toContainText("1 gateway has no proxy in this region: edge");
+    await own.apply("{kind: route, name: shop, hosts: [shop.example], service: ghost}", "-t shop");
+    await expect(findings).toContainText("1 routed service has no instance: shop/default/ghost");
+
+    const types = [{ type: "route", pending: true, version_acked: "1", held_back: [] }];
+    proxies = [{ id: "edge-1", tenant: "default", namespace: "default", gateway: "edge", types }];
+    await expect(findings).toContainText("1 proxy does not acknowledge a change: edge-1", { timeout: 60_000 });
+    await expect(findings).not.toContainText("no proxy");
+    types[0].pending = false;
+    await expect(findings).not.toContainText("edge-1");
+  });
 });
 
 // One machine cannot run this many regions, so the test adds them to the server's responses.

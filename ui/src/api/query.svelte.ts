@@ -17,11 +17,15 @@ export interface QueryOptions {
 
 /** The shortest time between two reads of one query. */
 const spacing = 200;
+/** The time after which a read is late. */
+const patience = 3000;
 
 export class Query<T> {
   data = $state.raw<T>();
   /** The error of the last read. `data` keeps the earlier result if the server is unavailable. */
   error = $state.raw<ApiError>();
+  /** The current read is taking long, so `data` may be out of date. */
+  late = $state(false);
   refresh: () => void = () => {};
 }
 
@@ -36,8 +40,11 @@ function run<T>(result: Query<T>, first: Promise<T>, read: () => Promise<T> | un
   async function settle(pending: Promise<T> | undefined): Promise<void> {
     busy = true;
     again = false;
+    const timer = setTimeout(() => stopped || (result.late = true), patience);
     const outcome = await pending?.then((data) => ({ data }), ApiError.from);
+    clearTimeout(timer);
     if (stopped) return;
+    result.late = false;
     if (outcome instanceof ApiError) {
       result.error = outcome;
       if (!temporary(outcome)) result.data = undefined;
@@ -72,6 +79,7 @@ export function query<T>(read: () => Promise<T> | undefined, options: QueryOptio
     const first = read();
     if (!keep || !first) result.data = undefined;
     result.error = undefined;
+    result.late = false;
     return first && run(result, first, read);
   });
 

@@ -67,7 +67,7 @@
   );
   const traffic = followTrafficFindings(() => !!mayDiagnose, proxies);
   const findings = $derived([...regionFindings(regions), ...traffic.findings]);
-  const loading = $derived((mayMap !== false && !regions.data) || traffic.loading);
+  const loading = $derived((mayMap !== false && !regions.data) || regions.late || traffic.loading);
 </script>
 
 <Page title="Overview" description="The state of the mesh, as region {region} sees it.">

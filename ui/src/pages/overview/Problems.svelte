@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { connection } from "../../api/changes.svelte";
   import type { Query } from "../../api/query.svelte";
   import type { DiagnoseResponse } from "../../api/types";
   import Badge, { type Tone } from "../../components/Badge.svelte";
@@ -36,6 +37,7 @@
       .map(({ check }) => check)
       .filter((check, i, names) => names.indexOf(check) === i);
   const problems = $derived(findings("failed", "warning"));
+  const outdated = $derived(!!doctor.error || connection.state === "lost");
   const shown = $derived(all ? findings(...Object.keys(results)) : problems);
 </script>
 
@@ -47,7 +49,7 @@
   {/snippet}
   <Load query={doctor}>
     {#snippet children(report)}
-      {#if doctor.error}
+      {#if outdated}
         <p class="note warning">These results are out of date, because the checks cannot be repeated.</p>
       {/if}
       {#if shown.length}
@@ -65,7 +67,9 @@
             </li>
           {/each}
         </ul>
-      {:else if loading}
+      {:else if outdated}
+        <div class="clear muted">The current state is unknown.</div>
+      {:else if loading || doctor.late}
         <div class="clear muted" role="status" aria-busy="true">Checking the regions and services…</div>
       {:else}
         <div class="clear">

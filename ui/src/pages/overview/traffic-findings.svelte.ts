@@ -3,69 +3,87 @@ import { may, maySome } from "../../api/access.svelte";
 import { api } from "../../api/http";
 import { listOf } from "../../api/lists";
 import { query, type Query } from "../../api/query.svelte";
-import type { ListDrainsResponse, ListProxiesResponse, ListServicesResponse, ServiceSummary } from "../../api/types";
+import type {
+  Gateway,
+  ListDrainsResponse,
+  ListProxiesResponse,
+  ListServicesResponse,
+  ServiceSummary,
+} from "../../api/types";
 import { count, number } from "../../components/format";
 import { href, inScope, scope } from "../../shell/router.svelte";
 import { inForce, placeOf } from "../drains/drain";
 import { proxyState } from "../proxies/proxy";
 import { pathOfRoute, pathsOfGateway, type Destination } from "../traffic/paths";
-import { listed, named, unread, type Finding } from "./findings";
+import { followCritical } from "./critical.svelte";
+import { listed, unread, type Finding } from "./findings";
+import { followSilent, gatewayFindings } from "./gateways.svelte";
 
 /** The most services of routes that are checked, and the most names that a request can have. */
 const [maxRouted, maxNames] = [1000, 200];
 
-const idOf = (namespace: string, name: string): string => `${namespace}/${name}`;
+/** The most namespaces whose routes are checked because a gateway serves them. */
+const maxServed = 20;
 
-const listServices = (params: { health?: string; names?: string[]; page_size: number }) =>
-  api.get<ListServicesResponse>("/services", {
-    tenant: scope.tenant,
-    all_namespaces: true,
-    allowed_only: true,
-    ...params,
-  });
+type Place = Pick<Gateway, "tenant" | "namespace">;
+type Routed = Destination & Place;
 
-/** Returns the services that get a share of the traffic of a route or a listener. */
-async function readRouted(withGateways: boolean): Promise<Destination[]> {
-  const where = { ...scope };
-  const [routes, gateways] = await Promise.all([listOf("route", where), withGateways ? listOf("gateway", where) : []]);
-  const used = [...routes.map(pathOfRoute), ...gateways.flatMap(pathsOfGateway)]
-    .flatMap(({ branches }) => branches)
-    .filter(({ share, mirror }) => share > 0 && !mirror);
-  return [...new Map(used.map(({ to }) => [idOf(to.namespace, to.service), to])).values()];
+/** Names a service, with its tenant unless that is the selected one. */
+const idOf = ({ tenant, namespace }: Place, name: string): string =>
+  `${tenant === scope.tenant ? "" : `${tenant}/`}${namespace}/${name}`;
+
+const distinct = <T>(all: T[], key: (one: T) => string): T[] => [
+  ...new Map(all.map((one) => [key(one), one])).values(),
+];
+
+/** Returns the other namespaces to which gateways assign hosts. */
+const servedBy = (gateways: Gateway[]): Place[] =>
+  distinct(
+    gateways.flatMap(({ tenant, serves }) =>
+      serves.map((entry) => ({ tenant: entry.tenant || tenant, namespace: entry.namespace || "default" })),
+    ),
+    (place) => idOf(place, ""),
+  ).filter((place) => idOf(place, "") !== idOf(scope, ""));
+
+/** Returns the services that get a share of the traffic of a listener, or of a route in some namespaces. */
+async function readRouted(places: Place[], gateways: Gateway[]): Promise<Routed[]> {
+  const paths = [];
+  for (const place of places) {
+    paths.push({ tenant: place.tenant, all: (await listOf("route", place)).map(pathOfRoute) });
+  }
+  paths.push(...gateways.map((gateway) => ({ tenant: gateway.tenant, all: pathsOfGateway(gateway) })));
+  const used = paths.flatMap(({ tenant, all }) =>
+    all
+      .flatMap(({ branches }) => branches)
+      .flatMap(({ to, share, mirror }) => (share > 0 && !mirror ? { ...to, tenant } : [])),
+  );
+  return distinct(used, (to) => idOf(to, to.service));
 }
 
 /** Returns the services that have no instances, and those that are not in the list. */
-async function readUnserved(routed: Destination[]): Promise<{ to: Destination; exists: boolean }[]> {
+async function readUnserved(routed: Routed[]): Promise<{ to: Routed; exists: boolean }[]> {
   const found: Record<string, ServiceSummary | undefined> = {};
-  for (let i = 0; i < routed.length; i += maxNames) {
-    const names = routed.slice(i, i + maxNames).map(({ service }) => service);
-    const { services, next_page_token } = await listServices({ names, page_size: 5000 });
-    if (next_page_token) throw new Error("too many namespaces have services with these names");
-    for (const row of services) found[idOf(row.namespace, row.name)] = row;
+  for (const { tenant } of distinct(routed, (to) => to.tenant)) {
+    const all = routed.filter((to) => to.tenant === tenant).map(({ service }) => service);
+    for (let i = 0; i < all.length; i += maxNames) {
+      const names = all.slice(i, i + maxNames);
+      const params = { tenant, all_namespaces: true, allowed_only: true, names, page_size: 5000 };
+      const { services, next_page_token } = await api.get<ListServicesResponse>("/services", params);
+      if (next_page_token) throw new Error("too many namespaces have services with these names");
+      for (const row of services) found[idOf({ tenant, namespace: row.namespace }, row.name)] = row;
+    }
   }
   return routed.flatMap((to) => {
-    const row = found[idOf(to.namespace, to.service)];
+    const row = found[idOf(to, to.service)];
     return row?.instances || row?.summary_regions.length ? [] : { to, exists: !!row };
   });
 }
 
-function criticalFindings({ data }: Query<ListServicesResponse>): Finding[] {
-  const total = data?.counts?.critical;
-  if (!total) return [];
-  const names = listed(
-    data.services.map(({ namespace, name }) => idOf(namespace, name)),
-    total,
-  );
-  const detail = `${count(total, "service is", "services are")} critical in tenant ${scope.tenant}: ${names}`;
-  const link = { text: "List the critical services", href: href(["services"], { all: true, health: "critical" }) };
-  return [{ check: "services", result: "failed", detail, link }];
-}
-
-function routeFindings(unserved: { to: Destination; exists: boolean }[] = []): Finding[] {
+function routeFindings(unserved: { to: Routed; exists: boolean }[] = []): Finding[] {
   // A service that is not in the list may only be hidden from the user.
   const names = unserved
-    .filter(({ to: { namespace }, exists }) => exists || may("list", "service", "", { namespace }))
-    .map(({ to }) => idOf(to.namespace, to.service));
+    .filter(({ to: { tenant, namespace }, exists }) => exists || may("list", "service", "", { tenant, namespace }))
+    .map(({ to }) => idOf(to, to.service));
   if (!names.length) return [];
   const detail = `${count(names.length, "routed service has", "routed services have")} no instance: ${listed(names)}`;
   return [{ check: "routes", result: "failed", detail, link: { text: "Open Traffic", href: href(["traffic"]) } }];
@@ -100,13 +118,29 @@ export function followTrafficFindings(wanted: () => boolean, proxies: Query<List
   const mayDrains = $derived(wanted() && may("get", "federation"));
   const mayProxies = $derived(may("list", "proxy"));
 
-  const critical = query(
-    () => (mayServices ? listServices({ health: "SERVICE_HEALTH_CRITICAL", page_size: named }) : undefined),
-    { poll: 2500 },
+  const critical = followCritical(wanted);
+  const silent = followSilent(proxies);
+  const gateways = query(
+    () => (mayGateways ? listOf("gateway", { ...scope }) : mayGateways === false ? Promise.resolve([]) : undefined),
+    { on: (change) => change.kind === "gateway" && inScope(change) },
   );
-  const routed = query(() => (mayRoutes && mayGateways !== undefined ? readRouted(mayGateways) : undefined), {
-    on: (change) => ["route", "gateway"].includes(change.kind) && inScope(change),
+  const served = $derived(servedBy(gateways.data ?? []));
+  const mayServed = (place: Place) => maySome("list", "route", place) && maySome("list", "service", place);
+  // This is text, so that the answers to other access checks do not repeat the query.
+  const readable = $derived.by(() => {
+    const places = served.slice(0, maxServed);
+    return places.map(mayServed).includes(undefined) ? undefined : JSON.stringify(places.filter(mayServed));
   });
+  const routed = query(
+    () =>
+      mayRoutes && gateways.data && readable
+        ? readRouted([{ ...scope }, ...(JSON.parse(readable) as Place[])], gateways.data)
+        : undefined,
+    {
+      on: (change) =>
+        change.kind === "route" && (inScope(change) || served.some((place) => idOf(place, "") === idOf(change, ""))),
+    },
+  );
   const unserved = query(() => routed.data && readUnserved(routed.data.slice(0, maxRouted)), {
     poll: 5000,
     keep: true,
@@ -114,8 +148,8 @@ export function followTrafficFindings(wanted: () => boolean, proxies: Query<List
   const drains = query(() => (mayDrains ? api.get<ListDrainsResponse>("/drains") : undefined), { poll: 3000 });
 
   const checks = $derived<[string, boolean | undefined, Query<unknown>][]>([
-    ["services", mayServices, critical],
-    ["routes", mayRoutes, routed.error ? routed : unserved],
+    ["services", critical.allowed, critical.read],
+    ["routes", mayRoutes, [gateways, routed].find(({ error }) => error) ?? unserved],
     ["proxies", mayProxies, proxies],
     ["drains", mayDrains, drains],
   ]);
@@ -123,21 +157,25 @@ export function followTrafficFindings(wanted: () => boolean, proxies: Query<List
     get findings(): Finding[] {
       return [
         ...checks.flatMap(([check, , read]) => unread(check, read)),
-        ...criticalFindings(critical),
+        ...critical.findings,
         ...routeFindings(unserved.data),
         ...proxyFindings(proxies),
+        ...gatewayFindings(gateways.data, proxies.data),
+        ...silent.findings,
         ...drainFindings(drains),
       ];
     },
     get loading(): boolean {
-      return checks.some(([, allowed, read]) => allowed !== false && !read.data);
+      return proxies.late || drains.late || checks.some(([, allowed, read]) => allowed !== false && !read.data);
     },
     /** Says what the findings do not cover. */
     get limits(): string[] {
       const denied = checks.flatMap(([check, allowed]) => (allowed === false ? check : []));
       return [
-        mayServices && `Services: those of tenant ${scope.tenant} that you may list.`,
-        mayRoutes && `Routes: those of namespace ${scope.namespace} that you may list.`,
+        critical.allowed && critical.limit,
+        mayRoutes &&
+          `Routes: those of namespace ${scope.namespace}${served.length ? " and of the namespaces that its gateways serve" : ""} that you may list.`,
+        served.length > maxServed && `Served namespaces: the first ${maxServed}.`,
         (routed.data?.length ?? 0) > maxRouted && `Routed services: the first ${number(maxRouted)}.`,
         proxies.data?.next_page_token && `Proxies: the first ${number(proxies.data.proxies.length)}.`,
         denied.length > 0 && `Not checked, because of your permissions: ${denied.join(", ")}.`,
