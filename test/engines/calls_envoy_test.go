@@ -105,7 +105,7 @@ func TestEnvoy_ServiceGraph(t *testing.T) {
 		t.Skip("SKIP: waits for the periodic count of open calls")
 	}
 	envoyBinary(t)
-	t.Parallel()
+	parallel(t)
 	m := newMeshRig(t)
 	configureBuiltin(t, func(c *proxy.Config) { c.ReportInterval = time.Second })
 	hanging, protocols := make(chan struct{}), new(http.Protocols)

@@ -188,6 +188,13 @@ func runEach(t *testing.T, tests []func(*testing.T)) {
 	_ = running.Wait()
 }
 
+// parallel is t.Parallel for a test that runEach also runs. Subtests that start concurrently must not call t.Parallel: it is a data race.
+func parallel(t *testing.T) {
+	if !strings.Contains(t.Name(), "/") {
+		t.Parallel()
+	}
+}
+
 // onEnvoy reports whether the edges and gateways of a test are Envoys. For sidecars, see builtinSidecars.
 func onEnvoy(t testing.TB) bool { return !strings.HasPrefix(t.Name(), "TestBuiltin") }
 

@@ -124,7 +124,7 @@ func (g *guardedService) settle(t *testing.T) {
 
 func TestEnvoy_IntentionsDecideRequests(t *testing.T) {
 	envoyBinary(t)
-	t.Parallel()
+	parallel(t)
 	m := newMeshRig(t)
 	app := testxds.ServeOn(t,
 		&http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -298,7 +298,7 @@ func (c *meshCaller) greeted() bool {
 // With Envoy's RBAC filter alone, a denied caller gets the greeting (envoyproxy/envoy#9023).
 func TestEnvoy_IntentionsDecideConnections(t *testing.T) {
 	envoyBinary(t)
-	t.Parallel()
+	parallel(t)
 	m, port := newMeshRig(t), freePort(t)
 	app, accepted := greeter(t)
 	m.r.Define(t, &pb.Service{Name: "db", Protocol: pb.Protocol_PROTOCOL_TCP})

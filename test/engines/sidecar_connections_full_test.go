@@ -20,7 +20,7 @@ func TestSidecar_PeerThatDoesNotReadKeepsItsConnection(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: outlasts a timeout of 20 s")
 	}
-	t.Parallel()
+	parallel(t)
 	m, upstream := newMeshRig(t), localAddress(freePort(t))
 	app, _ := greeter(t) // it stops reading while nobody reads its echo
 	m.r.Define(t, &pb.Service{Name: "db", Protocol: pb.Protocol_PROTOCOL_TCP})
@@ -44,7 +44,7 @@ func TestSidecar_HTTPPeerThatDoesNotReadKeepsItsConnection(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: outlasts a timeout of 20 s")
 	}
-	t.Parallel()
+	parallel(t)
 	m, resume := newMeshRig(t), make(chan struct{})
 	m.serve("db", handler(t, func(_ http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {

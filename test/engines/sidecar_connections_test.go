@@ -138,7 +138,7 @@ func interruptibleStreams(t *testing.T) (option grpc.ServerOption, end func()) {
 
 func TestSidecar_AllowedConnectionsSurviveChanges(t *testing.T) {
 	envoyBinary(t)
-	t.Parallel()
+	parallel(t)
 	interruptible, endStreams := interruptibleStreams(t)
 	m := newMeshRigWith(t, []grpc.ServerOption{interruptible})
 	port, upstream := freePort(t), localAddress(freePort(t))

@@ -43,7 +43,7 @@ func TestSidecar_VanishedPeerIsNoticed(t *testing.T) {
 	if builtin, _ := builtinSidecars(t); !builtin && !kernelCapsBackoff() {
 		t.Skip("SKIP: requires Linux 6.15")
 	}
-	t.Parallel()
+	parallel(t)
 	m, upstream, accepted := newMeshRig(t), localAddress(freePort(t)), make(chan net.Conn, 100)
 	app := testxds.ServeOn(t, &http.Server{
 		Handler: saying("here"), ReadHeaderTimeout: time.Minute,
@@ -97,7 +97,7 @@ func testSidecar_VanishedCallerIsNoticed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: waits for a timeout of 20 to 25 s")
 	}
-	t.Parallel()
+	parallel(t)
 	m, l, ended := newMeshRig(t), listenAt(t, "tcp", "127.0.0.1:0"), make(chan struct{}, 100)
 	defer l.Close()
 	go func() {
