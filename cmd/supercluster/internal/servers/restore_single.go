@@ -86,6 +86,8 @@ func candidates(files []operate.SingleBackup, cfg *region.RestoreConfig, schedul
 		case named && (fault.Is(err, fault.Invalid) || fault.Is(err, fault.Denied)): // no key, or another one
 			if inName.Region == cfg.Region {
 				all = append(all, candidate{f, inName, err})
+			} else { // the region may have been renamed
+				cfg.Progress("warning: " + f.Path + " is skipped, because it has the name of another region and cannot be decrypted")
 			}
 		case err != nil && scheduled:
 			cfg.Progress("warning: " + f.Path + " is skipped: " + err.Error())
