@@ -5,7 +5,7 @@
 //
 //	master       the master key; during a rotation also the previous one, encrypted by the new one
 //	tenant/UID   the key that encrypts the data keys of a tenant's secrets
-//	region/NAME  a key of the region that never changes
+//	region/NAME  a key of the region; only the replication key gets new versions
 //	envelope     the keys of certificates and webhook secrets, including retired key files
 //
 // A node that cannot decrypt the master key is sealed.

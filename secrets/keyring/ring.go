@@ -112,13 +112,34 @@ func (r *Ring) Unwrap(ctx context.Context, tenant string, version uint64, wrappe
 }
 
 // RegionKey returns the 32 bytes of a key that belongs to the region, which it creates if necessary.
-// The key changes only if the ring is replaced after its master key was lost.
+// Except for ReplicationKey, it changes only if the ring is replaced after its master key was lost.
 func (r *Ring) RegionKey(ctx context.Context, name string) ([]byte, error) {
 	set, _, err := r.ensure(ctx, regionPrefix+name, record.LevelLocal)
 	if err != nil {
 		return nil, err
 	}
 	return append([]byte(nil), set.current.bytes...), nil
+}
+
+// FormerRegionKeys returns the earlier versions of a region key. It creates nothing, and a sealed node fails only if there are some.
+func (r *Ring) FormerRegionKeys(ctx context.Context, name string) (former [][]byte, err error) {
+	rec, found, _, err := r.cfg.Region.Get(ctx, recordKey(regionPrefix+name), 0, record.LevelLocal)
+	if err != nil || !found {
+		return nil, err
+	}
+	if stored, err := decode(rec); err != nil || len(stored.GetKeys()) == 1 {
+		return nil, err
+	}
+	set, _, err := r.read(ctx, regionPrefix+name, record.LevelLocal)
+	if set == nil {
+		return nil, err
+	}
+	for _, k := range set.keys {
+		if k != set.current {
+			former = append(former, append([]byte(nil), k.bytes...))
+		}
+	}
+	return former, nil
 }
 
 // lock is a mutex whose wait ends with a context.

@@ -42,15 +42,26 @@ func (r *Ring) BeginMaster(ctx context.Context) (Begun, error) {
 		} else if envelopes == nil {
 			return Begun{}, damaged(envelopeName)
 		}
+		replication, _, err := r.read(ctx, regionPrefix+ReplicationKey, record.LevelLocal)
+		if err != nil {
+			return Begun{}, err
+		}
 		keys := r.loadKeys()
 		next, warnings, err := r.nextMaster(ctx, keys, m.current.key.version+1)
 		if err != nil {
 			return Begun{}, err
 		}
 		previous := next.key.wrap(masterName, m.current.key.version, m.current.key.bytes)
-		applied, err := r.commit(ctx, m.revision,
-			write{masterName, m.revision, &pb.StoredKeySet{Keys: []*pb.StoredKey{previous, next.stored}, Rekeying: true}},
-			write{envelopeName, envelopes.revision, nextEnvelopes(envelopes, next, append(keys.files(), m.current.file))})
+		writes := []write{
+			{masterName, m.revision, &pb.StoredKeySet{Keys: []*pb.StoredKey{previous, next.stored}, Rekeying: true}},
+			{envelopeName, envelopes.revision, nextEnvelopes(envelopes, next, append(keys.files(), m.current.file))},
+		}
+		if replication != nil { // the earlier versions stay, because a home that is down cannot encrypt its records again
+			set := replication.under(next.key)
+			set.Keys = append(set.Keys, next.key.wrap(replication.name, replication.current.version+1, randomKey()))
+			writes = append(writes, write{replication.name, replication.revision, set})
+		}
+		applied, err := r.commit(ctx, m.revision, writes...)
 		if applied || err != nil {
 			return Begun{Version: next.key.version, Warnings: warnings}, err
 		}

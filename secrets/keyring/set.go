@@ -25,6 +25,10 @@ const (
 	regionPrefix = "region/"
 )
 
+// ReplicationKey names the region key with which a region receives secrets. Other regions store what is encrypted
+// for it, so each rotation of the master key adds a version.
+const ReplicationKey = "replication"
+
 const keySize = 32
 
 // key is one decrypted version of a key.

@@ -76,7 +76,9 @@ func killedAtStep(t *testing.T, master bool, step int, applied bool) bool {
 	w := emptyWorld(t, keys)
 	w.putSealed()
 	w.fill()
-	regionKey, err := w.node.RegionKey(t.Context(), "replication")
+	regionKey, err := w.node.RegionKey(t.Context(), "other")
+	w.must(err)
+	replication, err := w.node.RegionKey(t.Context(), keyring.ReplicationKey)
 	w.must(err)
 	if master {
 		keys = keyring.Keys{Key: testring.NewKey(), Previous: keys.Key}
@@ -102,8 +104,15 @@ func killedAtStep(t *testing.T, master bool, step int, applied bool) bool {
 	}
 	w.restart(keyring.Keys{Key: keys.Key})
 	w.verify()
-	if got, err := w.node.RegionKey(t.Context(), "replication"); err != nil || !bytes.Equal(got, regionKey) {
+	if got, err := w.node.RegionKey(t.Context(), "other"); err != nil || !bytes.Equal(got, regionKey) {
 		t.Fatalf("step %d: the region key changed: %v", step, err)
+	}
+	current, err := w.node.RegionKey(t.Context(), keyring.ReplicationKey)
+	w.must(err)
+	former, err := w.node.FormerRegionKeys(t.Context(), keyring.ReplicationKey)
+	w.must(err)
+	if bytes.Equal(current, replication) == master || master != (len(former) == 1 && bytes.Equal(former[0], replication)) {
+		t.Fatalf("step %d: only a master rotation must replace the replication key, once; there are %d former keys", step, len(former))
 	}
 	for name, set := range w.ring() {
 		for _, k := range set.GetKeys() {

@@ -97,7 +97,7 @@ func (c *certificateStep) receive(ctx context.Context) error {
 	case entry == nil:
 		return c.commit(ctx, "withdrawn by region "+o.name, c.set(record.KindCertificate, nil))
 	}
-	key, err := c.privateKey(ctx)
+	key, err := c.privateKey(ctx, o.record)
 	if err != nil || !bytes.Equal(entry.GetKeyId(), keyID(key.PublicKey().Bytes())) {
 		return err // the origin encrypts it once it has the published key
 	}

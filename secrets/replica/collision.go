@@ -67,7 +67,7 @@ func (c *receiving) otherMount(ctx context.Context, o *offer) string {
 // contents returns the metadata in an offer, or nil if it is not readable. It fails if this region has no key.
 func (c *receiving) contents(ctx context.Context, o *offer) (*pb.Secret, error) {
 	m := &pb.Secret{}
-	key, err := c.privateKey(ctx)
+	key, err := c.privateKey(ctx, o.metadata)
 	if err != nil || o.origin.open(o.metadata, 0, c.cfg.Self, key, m) != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/hpke"
 	"slices"
 	"strings"
 	"time"
@@ -119,7 +118,7 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 		return problem{}, err
 	}
 	entry := entryOf(home.metadata, c.cfg.Self)
-	key, err := c.privateKey(ctx)
+	key, err := c.privateKey(ctx, home.metadata)
 	if fault.Is(err, fault.Sealed) && c.local != nil && !restored && !c.moving && len(entry.GetDataKey()) > 0 {
 		err = cmp.Or(c.dropWithdrawn(ctx, home), err)
 	}
@@ -153,7 +152,7 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	if err != nil {
 		return problem{}, err
 	}
-	found, err := c.copyVersions(ctx, home, m, key)
+	found, err := c.copyVersions(ctx, home, m)
 	if home.held() {
 		found = cmp.Or(found, lost)
 	}
@@ -174,7 +173,7 @@ func (c *receiving) dropWithdrawn(ctx context.Context, home *offer) error {
 
 // copyVersions stores the metadata of the home and the values that the copy lacks, newest first, in as
 // many transactions as their size requires.
-func (c *receiving) copyVersions(ctx context.Context, home *offer, m *pb.Secret, key hpke.PrivateKey) (problem, error) {
+func (c *receiving) copyVersions(ctx context.Context, home *offer, m *pb.Secret) (problem, error) {
 	now, found := time.Now(), problem{}
 	var lacking []*pb.SecretVersion
 	for _, v := range slices.Backward(m.GetStatus().GetVersions()) {
@@ -201,7 +200,7 @@ func (c *receiving) copyVersions(ctx context.Context, home *offer, m *pb.Secret,
 	values, size := map[uint64]*pb.SecretValue{}, 0
 	var failure error
 	for _, v := range lacking {
-		value, err := c.value(ctx, home, v, key)
+		value, err := c.value(ctx, home, v)
 		if value == nil {
 			failure = cmp.Or(failure, err)
 			found = cmp.Or(found, problemf(reasonUnstored, "version %d has not arrived from region %q", v.GetVersion(), c.nameOf(home)))
@@ -222,10 +221,13 @@ func (c *receiving) copyVersions(ctx context.Context, home *offer, m *pb.Secret,
 }
 
 // value decrypts a version. It returns nil if the home has not sent it to this region.
-func (c *receiving) value(ctx context.Context, home *offer, v *pb.SecretVersion, key hpke.PrivateKey) (*pb.SecretValue, error) {
+func (c *receiving) value(ctx context.Context, home *offer, v *pb.SecretVersion) (*pb.SecretValue, error) {
 	rec, err := c.version(ctx, home.id, home.alias, v.GetVersion())
-	self := recipient{id: c.cfg.Self, keyID: keyID(key.PublicKey().Bytes())}
-	if err != nil || !self.listedIn(rec) || !proto.Equal(rec.GetCreated(), v.GetCreated()) {
+	if err != nil || !proto.Equal(rec.GetCreated(), v.GetCreated()) {
+		return nil, err
+	}
+	key, err := c.privateKey(ctx, rec)
+	if err != nil || !bytes.Equal(entryOf(rec, c.cfg.Self).GetKeyId(), keyID(key.PublicKey().Bytes())) {
 		return nil, err
 	}
 	value := &pb.SecretValue{}

@@ -11,7 +11,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/tasks/leading"
 	"supercluster/region/record"
@@ -30,7 +29,7 @@ type Region interface {
 	Leads() (leads bool, changed <-chan struct{})
 }
 
-// Config configures a Runner. All fields except Rejecting, Age, AskOutdated and Operator are required.
+// Config configures a Runner. All fields except FormerKeys, Rejecting, Age, AskOutdated and Operator are required.
 type Config struct {
 	// Self is the ID of this region.
 	Self   [16]byte
@@ -39,8 +38,9 @@ type Config struct {
 	Store  *store.Store
 	// CertificateKey encrypts the private keys of certificates in this region.
 	CertificateKey *envelope.Key
-	// RegionKey returns a key that belongs to the region and never changes.
-	RegionKey func(ctx context.Context, name string) ([]byte, error)
+	// RegionKey returns the current version of a key that belongs to the region, and FormerKeys the earlier ones.
+	RegionKey  func(ctx context.Context, name string) ([]byte, error)
+	FormerKeys func(ctx context.Context, name string) ([][]byte, error)
 	// Publish stores the public key in the document of this region.
 	Publish func(ctx context.Context, public []byte) error
 	// Level returns the feature level of the region.
@@ -67,12 +67,15 @@ type Runner struct {
 	answers   answers                    // empty unless this node leads
 
 	keyMu   sync.Mutex
-	private hpke.PrivateKey
+	derived map[string]hpke.PrivateKey // by seed
 }
 
 // New returns a Runner.
 func New(cfg Config) (*Runner, error) {
-	r := &Runner{cfg: cfg}
+	r := &Runner{cfg: cfg, derived: map[string]hpke.PrivateKey{}}
+	if cfg.FormerKeys == nil {
+		r.cfg.FormerKeys = func(context.Context, string) ([][]byte, error) { return nil, nil }
+	}
 	r.rejecting.Store(new([][16]byte))
 	var err error
 	r.metrics, err = newMetrics(cfg.Meter, r.current.Load)
@@ -110,26 +113,4 @@ func (r *Runner) lead(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// privateKey returns the key with which this region reads replicas, and publishes its public key. The
-// key is created when another region first names this one.
-func (r *Runner) privateKey(ctx context.Context) (hpke.PrivateKey, error) {
-	r.keyMu.Lock()
-	defer r.keyMu.Unlock()
-	if r.private == nil {
-		if r.cfg.Level() < record.LevelHardened {
-			return nil, fault.New(fault.Unsupported, "secrets require feature level %d", record.LevelHardened).WithHint("finish the upgrade of this region")
-		}
-		seed, err := r.cfg.RegionKey(ctx, "replication")
-		if err != nil {
-			return nil, err
-		}
-		private, err := kem.DeriveKeyPair(seed)
-		if err != nil {
-			return nil, fault.Wrap(fault.Internal, err, "cannot derive the replication key")
-		}
-		r.private = private
-	}
-	return r.private, r.cfg.Publish(ctx, r.private.PublicKey().Bytes())
 }

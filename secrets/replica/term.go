@@ -61,7 +61,7 @@ type attempt struct {
 // term is the work of one leader. It scans the secrets once, and then follows the commits.
 type term struct {
 	*Runner
-	wake chan struct{}
+	wake, ringChanged chan struct{}
 
 	mu sync.Mutex
 	// at is the position of the last commit that has been read.
@@ -84,7 +84,7 @@ type term struct {
 func newTerm(r *Runner) *term {
 	return &term{
 		Runner: r, wake: make(chan struct{}, 1), dirty: map[secretID]bool{}, tracked: map[secretID]outcome{}, failed: map[secretID]attempt{},
-		placed: map[string]bool{}, regions: map[record.Key]*pb.Region{}, problems: map[string]int64{},
+		placed: map[string]bool{}, regions: map[record.Key]*pb.Region{}, problems: map[string]int64{}, ringChanged: make(chan struct{}, 1),
 	}
 }
 
@@ -104,6 +104,7 @@ func (t *term) run(ctx context.Context) error {
 	g.Go(func() error { return t.cfg.Region.Follow(following.Lazy(ctx), from, 0, t.note) })
 	g.Go(func() error { return t.work(ctx) })
 	g.Go(func() error { return t.watchRejections(ctx) })
+	g.Go(func() error { return t.publishRotations(ctx) })
 	return g.Wait()
 }
 
@@ -138,6 +139,8 @@ func (t *term) note(commits []record.Commit, at record.Positions) error {
 		for j := range commits[i].Events {
 			if k := commits[i].Events[j].Record.Key; slices.Contains(followedKinds, k.Kind) {
 				t.mark(k)
+			} else if k.Kind == record.KindAuthority {
+				lifecycle.Wake(t.ringChanged)
 			} else if k.Kind == record.KindPlacement {
 				_, rest, _ := strings.Cut(k.Name, "/")
 				namespace, _, _ := strings.Cut(rest, "/")

@@ -26,14 +26,14 @@ func TestSecretRegions_Relay(t *testing.T) {
 	if dc3.secret("stays") != nil || len(dc2.records(record.KindSecret)) > 0 || len(dc2.records(record.KindAuthority)) > 0 {
 		t.Error("a region that was not named has a secret or a key")
 	}
-	if !opensDataKey(dc3, dc1, dc2) || opensDataKey(dc2, dc1, dc2) {
+	if !dc2.opensDataKey(dc3.replicationSeed(), dc1) || dc2.opensDataKey(dc2.replicationSeed(), dc1) {
 		t.Error("the relay's record must open with the key of dc3, and not with its own")
 	}
 
 	secretWritesAreChecked(dc1, dc3)
 	secretChangesPropagate(dc1, dc3)
 
-	// Neither side writes while nothing changes, nor when it has a new leader or a new master key.
+	// Neither side writes while nothing changes, nor when it has a new leader or a new tenant key, or the home a new master key.
 	dc1.reports("db/main", "dc3@4=;")
 	revisions := func() (all []uint64) {
 		for _, r := range slices.Concat(dc1.records(record.KindSecret), dc1.records(record.KindSecretReplica), dc3.records(record.KindSecret)) {
@@ -44,10 +44,9 @@ func TestSecretRegions_Relay(t *testing.T) {
 		return all
 	}
 	before := revisions()
-	for _, s := range []secretSite{dc1, dc3} {
-		s.run("secret rekey --master")
-		s.run("secret rekey")
-	}
+	dc1.run("secret rekey --master")
+	dc1.run("secret rekey")
+	dc3.run("secret rekey")
 	dc1.restart(func() {
 		dc3.restart(func() {})
 		dc3.reads("db/main", 0, replicaCanary+"4")

@@ -23,16 +23,20 @@ import (
 // replicaCanary starts every value that these tests replicate.
 const replicaCanary = "c4n4ry-Zq8Lw-"
 
-// opensDataKey reports whether the private key of a region opens the data key of version 1 of db/main
-// in the record that the relay has.
-func opensDataKey(s, home, relay secretSite) bool {
+func (s secretSite) replicationSeed() []byte {
 	s.t.Helper()
 	seed, err := s.Running().Secrets.Ring.RegionKey(s.ctx, "replication")
 	s.must(err)
+	return seed
+}
+
+// opensDataKey reports whether a replication key opens the data key of version 1 of db/main in the record that s has.
+func (s secretSite) opensDataKey(seed []byte, home secretSite) bool {
+	s.t.Helper()
 	key, err := hpke.MLKEM768X25519().DeriveKeyPair(seed)
 	s.must(err)
 	rec, homeID := &pb.StoredSecretReplica{}, home.Running().Identity.RegionID
-	s.must(proto.Unmarshal(relay.records(record.KindSecretReplica)[1].Value, rec))
+	s.must(proto.Unmarshal(s.records(record.KindSecretReplica)[1].Value, rec))
 	return slices.ContainsFunc(rec.GetRecipients(), func(r *pb.StoredSecretRecipient) bool {
 		info := fmt.Appendf(bytes.Clone(r.GetRegion()), `supercluster secret replica/%x/%x/"default"/"db/main"/1/%d.%d/0`,
 			homeID, homeID, rec.GetCreated().GetSeconds(), rec.GetCreated().GetNanos())
@@ -126,6 +130,35 @@ func secretsFollowLinksAndQuotas(dc1, dc3 secretSite) {
 	dc1.run("secret destroy api --version 1 -t shop")
 	dc3.reads("api", 0, "three")
 	dc3.reports("api", "problem=;")
+}
+
+// TestSecretRegions_MasterRotation checks that a leaked key ring does not open what is sent after a rotation.
+func TestSecretRegions_MasterRotation(t *testing.T) {
+	need.Server(t)
+	t.Parallel()
+	dc1, dc2, dc3 := startSecretSites(t)
+	dc1.put("db/main", "one", "dc3")
+	dc3.reads("db/main", 0, "one")
+	dc2.until("[2]", func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) })
+	leaked := dc3.replicationSeed()
+	dc3.run("secret rekey --master")
+	dc2.until("leaked: false, new: true", func() string {
+		return fmt.Sprintf("leaked: %v, new: %v", dc2.opensDataKey(leaked, dc1), dc2.opensDataKey(dc3.replicationSeed(), dc1))
+	})
+
+	// The home is lost before it hears of the next key, so only the former one opens its last version.
+	dc1.must(dc1.all.SetCut("dc1", "dc3", true))
+	dc1.must(dc1.all.SetCut("dc2", "dc3", true))
+	dc1.put("db/main", "two")
+	dc1.reports("db/main", "dc3@2=;")
+	dc1.put("later", "its record follows those of db/main", "dc3")
+	dc2.until("[5]", func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) })
+	dc1.must(dc1.all.SetCut("dc1", "dc2", true))
+	dc3.run("secret rekey --master")
+	dc3.restart(func() {})
+	dc1.must(dc1.all.SetCut("dc2", "dc3", false))
+	dc3.reads("db/main", 0, "two")
+	dc3.reports("db/main", "problem=;")
 }
 
 // TestSecretRegions_Failures covers sealed leaders, and a home that is restored from old data.

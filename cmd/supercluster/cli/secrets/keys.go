@@ -74,8 +74,8 @@ func rekeyCommand(a *cli.App) *cobra.Command {
 change, and secrets can be read and written throughout.
 
 With --master, create a new master key, encrypted by the configured secrets.key or KMS, and encrypt the keys of all tenants,
-certificates and webhook secrets again. Every live node must be able to decrypt the new key. This also completes a change of
-the key file or the KMS; see docs/operations/secret-keys.md.
+certificates and webhook secrets again. Every live node must be able to decrypt the new key. This also replaces the key with
+which the region receives secrets, and completes a change of the key file or the KMS; see docs/operations/secret-keys.md.
 
 The command waits until the rotation is finished; --timeout applies to each step. If it is interrupted, run it again: it
 continues the same rotation.`,
