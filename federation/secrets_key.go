@@ -16,3 +16,12 @@ func (f *Federation) PublishSecretsKey(ctx context.Context, public []byte) error
 	})
 	return err
 }
+
+// PublishFormerSecretsKeys stores the IDs of the earlier keys that this region still has, like PublishSecretsKey.
+func (f *Federation) PublishFormerSecretsKeys(ctx context.Context, ids [][]byte) error {
+	_, err := f.peers.ChangeSelf(ctx, record.Writer{Actor: "federation"}, func(doc *pb.Region) error {
+		doc.FormerSecretsKeys = ids
+		return nil
+	})
+	return err
+}

@@ -33,7 +33,8 @@ func newSecretReplication(e env, keys encryption, peers *federation.Federation) 
 	}
 	runner, err := replica.New(replica.Config{
 		Self: e.identity.RegionID, Region: e.region, Views: e.live, Store: keys.store, CertificateKey: keys.envelope,
-		RegionKey: keys.ring.RegionKey, FormerKeys: keys.ring.FormerRegionKeys, Publish: peers.PublishSecretsKey, Rejecting: peers.RejectingPeers,
+		RegionKey: keys.ring.RegionKey, Publish: peers.PublishSecretsKey, Rejecting: peers.RejectingPeers,
+		FormerKeys: keys.ring.FormerRegionKeys, PublishFormer: peers.PublishFormerSecretsKeys,
 		Age: peers.Silence, AskOutdated: peers.AskCopyOutdated, Operator: peers.TenantOperator,
 		Level: e.featureLevel, Log: e.log("secret replication"), Meter: e.meter("replica"),
 	})

@@ -16511,6 +16511,12 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Group'
                     description: Set if this is a group, which has no location, instances or clients of its own.
+                former_secrets_keys:
+                    type: array
+                    items:
+                        type: string
+                        format: bytes
+                    description: The IDs of earlier values of secrets_key that the region can still use. Records for those keys need not be encrypted again.
             description: Region describes this region or one of its peers.
         RegionCapacity:
             type: object

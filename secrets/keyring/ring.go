@@ -32,6 +32,8 @@ type Config struct {
 	// View returns the registry, whose certificates and webhooks tell whether a key file is the
 	// region's while there is no ring.
 	View func() *registry.View
+	// Level returns the feature level of the region. If it is nil, that is the newest.
+	Level func() uint32
 	// Changed is called by Check when the node may be able to decrypt more than before.
 	Changed func()
 	Log     *slog.Logger
@@ -121,7 +123,8 @@ func (r *Ring) RegionKey(ctx context.Context, name string) ([]byte, error) {
 	return append([]byte(nil), set.current.bytes...), nil
 }
 
-// FormerRegionKeys returns the earlier versions of a region key. It creates nothing, and a sealed node fails only if there are some.
+// FormerRegionKeys returns the earlier versions of a region key, oldest first. It creates nothing, and a sealed node
+// fails only if there are some.
 func (r *Ring) FormerRegionKeys(ctx context.Context, name string) (former [][]byte, err error) {
 	rec, found, _, err := r.cfg.Region.Get(ctx, recordKey(regionPrefix+name), 0, record.LevelLocal)
 	if err != nil || !found {
@@ -134,10 +137,8 @@ func (r *Ring) FormerRegionKeys(ctx context.Context, name string) (former [][]by
 	if set == nil {
 		return nil, err
 	}
-	for _, k := range set.keys {
-		if k != set.current {
-			former = append(former, append([]byte(nil), k.bytes...))
-		}
+	for _, k := range set.stored.GetKeys()[:len(set.keys)-1] {
+		former = append(former, append([]byte(nil), set.keys[k.GetVersion()].bytes...))
 	}
 	return former, nil
 }

@@ -106,7 +106,7 @@ func (c *certificateStep) load(rows state.Reader) error {
 		raw, _ := hex.DecodeString(id) // registry.PeerIDs wrote it
 		copy(to.id[:], raw)
 		if peer, known := c.view.RegionNamed(id); known {
-			if to = newRecipient(peer.ID, peer.Region.GetSecretsKey()); to.key == nil {
+			if to = newRecipient(peer.ID, peer.Region.GetSecretsKey(), peer.Region.GetFormerSecretsKeys()...); to.key == nil {
 				c.problem = fmt.Sprintf("region %q must accept shared access, and %s", peer.Name, noKey)
 			}
 			if !slices.ContainsFunc(channels, func(ch record.Channel) bool { return carries(&ch, peer.ID, c.feedKey(space.Tenant)) }) {

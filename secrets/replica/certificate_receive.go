@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -98,7 +97,7 @@ func (c *certificateStep) receive(ctx context.Context) error {
 		return c.commit(ctx, "withdrawn by region "+o.name, c.set(record.KindCertificate, nil))
 	}
 	key, err := c.privateKey(ctx, o.record)
-	if err != nil || !bytes.Equal(entry.GetKeyId(), keyID(key.PublicKey().Bytes())) {
+	if err != nil || !c.encryptedFor(key, o.record) {
 		return err // the origin encrypts it once it has the published key
 	}
 	received := &pb.TLSCertificate{}

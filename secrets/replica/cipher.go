@@ -34,15 +34,17 @@ type recipient struct {
 	// key is nil if the home cannot encrypt for the region.
 	key   hpke.PublicKey
 	keyID []byte
+	// former has the IDs of earlier keys that the region can still use.
+	former [][]byte
 }
 
 // newRecipient parses the public key of a region. An invalid key counts as none.
-func newRecipient(id [16]byte, public []byte) recipient {
+func newRecipient(id [16]byte, public []byte, former ...[]byte) recipient {
 	key, err := kem.NewPublicKey(public)
 	if err != nil {
 		return recipient{id: id}
 	}
-	return recipient{id, key, keyID(public)}
+	return recipient{id, key, keyID(public), former}
 }
 
 func keyID(public []byte) []byte {
@@ -123,10 +125,11 @@ func entryOf(rec *pb.StoredSecretReplica, region [16]byte) *pb.StoredSecretRecip
 	return nil
 }
 
-// listedIn reports whether a record has an entry for the region and its current key.
+// listedIn reports whether a record has an entry for the region and one of its keys.
 func (r recipient) listedIn(rec *pb.StoredSecretReplica) bool {
 	entry := entryOf(rec, r.id)
-	return entry != nil && bytes.Equal(entry.GetKeyId(), r.keyID)
+	names := func(id []byte) bool { return bytes.Equal(entry.GetKeyId(), id) }
+	return entry != nil && (names(r.keyID) || slices.ContainsFunc(r.former, names))
 }
 
 // addressedTo reports whether a record is for exactly these regions and keys.

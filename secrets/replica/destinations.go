@@ -52,7 +52,7 @@ func destinations(rows state.Reader, v *registry.View, id secretID, m *pb.Secret
 		case space == nil:
 			d.obstacle = fmt.Sprintf("namespace %q %s", m.GetNamespace(), notFederated)
 		default:
-			d.recipient = newRecipient(peer.ID, peer.Region.GetSecretsKey())
+			d.recipient = newRecipient(peer.ID, peer.Region.GetSecretsKey(), peer.Region.GetFormerSecretsKeys()...)
 			if d.obstacle, err = obstacle(rows, id, space, peer); err != nil {
 				return nil, nil, err
 			}

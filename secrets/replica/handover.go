@@ -28,16 +28,16 @@ func (r *Runner) Behind(ctx context.Context, home [16]byte) (n int, err error) {
 	if !ok {
 		return 0, nil
 	}
-	var all []secretID
+	all := map[secretID]*pb.StoredSecretReplica{}
 	if _, err := r.cfg.Region.Load(ctx, func(rec record.Record) error {
 		if id := idOf(rec.Key); rec.Key.Scope == peer.Alias && id.name == rec.Key.Name && entryOf(decode(rec.Value), r.cfg.Self) != nil {
-			all = append(all, id)
+			all[id] = decode(rec.Value)
 		}
 		return nil
 	}, record.KindSecretReplica); err != nil {
 		return 0, err
 	}
-	for _, id := range all {
+	for id, rec := range all {
 		id, err := r.localID(ctx, id, home)
 		if err != nil {
 			return 0, err
@@ -45,7 +45,7 @@ func (r *Runner) Behind(ctx context.Context, home [16]byte) (n int, err error) {
 		switch out, err := r.receive(ctx, id); {
 		case transient(err) && !errors.Is(err, errWaiting): // an import from a lost region may never settle
 			return 0, fault.Wrap(fault.Busy, err, "the copies of secrets are being updated")
-		case err != nil || out.problem.reason == reasonUnstored:
+		case err != nil || out.problem.reason == reasonUnstored || r.lacksKey(ctx, rec):
 			n++
 		}
 	}

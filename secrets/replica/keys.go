@@ -13,6 +13,9 @@ import (
 	"supercluster/secrets/keyring"
 )
 
+// maxFormerKeys is the number of earlier keys that the document of a region can list.
+const maxFormerKeys = 64
+
 // privateKey returns the key of this region for which a record is encrypted, or else the current one. It publishes
 // the current public key, and creates it when another region first names this one.
 func (r *Runner) privateKey(ctx context.Context, rec *pb.StoredSecretReplica) (hpke.PrivateKey, error) {
@@ -26,21 +29,41 @@ func (r *Runner) privateKey(ctx context.Context, rec *pb.StoredSecretReplica) (h
 	if err != nil {
 		return nil, err
 	}
+	former, err := r.cfg.FormerKeys(ctx, keyring.ReplicationKey)
+	if err != nil {
+		return nil, err
+	}
 	current, err := r.derive(seed)
 	if err != nil {
 		return nil, err
 	}
-	public, wanted := current.PublicKey().Bytes(), entryOf(rec, r.cfg.Self).GetKeyId()
-	if err := r.cfg.Publish(ctx, public); err != nil || len(wanted) == 0 || bytes.Equal(wanted, keyID(public)) {
-		return current, err
-	}
-	former, err := r.cfg.FormerKeys(ctx, keyring.ReplicationKey)
-	for _, seed := range former {
-		if key, err := r.derive(seed); err != nil || bytes.Equal(wanted, keyID(key.PublicKey().Bytes())) {
-			return key, err
+	chosen, ids := current, make([][]byte, len(former))
+	for i, seed := range former {
+		key, err := r.derive(seed)
+		if err != nil {
+			return nil, err
+		}
+		ids[i] = keyID(key.PublicKey().Bytes())
+		if r.encryptedFor(key, rec) {
+			chosen = key
 		}
 	}
-	return current, err
+	// In the other order, a home would see that its records are for an unknown key.
+	if err := r.cfg.PublishFormer(ctx, ids[max(0, len(ids)-maxFormerKeys):]); err != nil {
+		return nil, err
+	}
+	return chosen, r.cfg.Publish(ctx, current.PublicKey().Bytes())
+}
+
+// encryptedFor reports whether the entry of this region in a record names a key.
+func (r *Runner) encryptedFor(key hpke.PrivateKey, rec *pb.StoredSecretReplica) bool {
+	return bytes.Equal(entryOf(rec, r.cfg.Self).GetKeyId(), keyID(key.PublicKey().Bytes()))
+}
+
+// lacksKey reports whether a record is encrypted for a key that this region has lost.
+func (r *Runner) lacksKey(ctx context.Context, rec *pb.StoredSecretReplica) bool {
+	key, err := r.privateKey(ctx, rec)
+	return err == nil && len(entryOf(rec, r.cfg.Self).GetDataKey()) > 0 && !r.encryptedFor(key, rec)
 }
 
 // derive returns the key pair of a seed. The caller holds keyMu.
@@ -64,9 +87,10 @@ func (t *term) publishRotations(ctx context.Context) error {
 			_, err = t.privateKey(ctx, nil)
 		}
 		var again <-chan time.Time
-		if failures++; err == nil {
+		if err == nil {
 			failures = 0
 		} else {
+			failures++
 			again = time.After(retry.Pause(firstPause, maxPause, failures))
 		}
 		select {

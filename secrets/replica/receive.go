@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -119,13 +118,14 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	}
 	entry := entryOf(home.metadata, c.cfg.Self)
 	key, err := c.privateKey(ctx, home.metadata)
-	if fault.Is(err, fault.Sealed) && c.local != nil && !restored && !c.moving && len(entry.GetDataKey()) > 0 {
+	if (fault.Is(err, fault.Sealed) || err == nil && !c.encryptedFor(key, home.metadata)) &&
+		c.local != nil && !restored && !c.moving && len(entry.GetDataKey()) > 0 {
 		err = cmp.Or(c.dropWithdrawn(ctx, home), err)
 	}
 	switch {
 	case err != nil:
 		return problem{}, err
-	case bytes.Equal(entry.GetKeyId(), keyID(key.PublicKey().Bytes())):
+	case c.encryptedFor(key, home.metadata):
 	case c.moving:
 		return problemf(reasonUnstored, "its new home, region %q, does not have the key of this region yet", c.nameOf(home)), nil
 	case c.local == nil:
@@ -227,7 +227,7 @@ func (c *receiving) value(ctx context.Context, home *offer, v *pb.SecretVersion)
 		return nil, err
 	}
 	key, err := c.privateKey(ctx, rec)
-	if err != nil || !bytes.Equal(entryOf(rec, c.cfg.Self).GetKeyId(), keyID(key.PublicKey().Bytes())) {
+	if err != nil || !c.encryptedFor(key, rec) {
 		return nil, err
 	}
 	value := &pb.SecretValue{}

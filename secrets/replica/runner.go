@@ -29,7 +29,7 @@ type Region interface {
 	Leads() (leads bool, changed <-chan struct{})
 }
 
-// Config configures a Runner. All fields except FormerKeys, Rejecting, Age, AskOutdated and Operator are required.
+// Config configures a Runner. All fields except FormerKeys, PublishFormer, Rejecting, Age, AskOutdated and Operator are required.
 type Config struct {
 	// Self is the ID of this region.
 	Self   [16]byte
@@ -41,8 +41,9 @@ type Config struct {
 	// RegionKey returns the current version of a key that belongs to the region, and FormerKeys the earlier ones.
 	RegionKey  func(ctx context.Context, name string) ([]byte, error)
 	FormerKeys func(ctx context.Context, name string) ([][]byte, error)
-	// Publish stores the public key in the document of this region.
-	Publish func(ctx context.Context, public []byte) error
+	// Publish stores the public key in the document of this region, and PublishFormer the IDs of the earlier ones.
+	Publish       func(ctx context.Context, public []byte) error
+	PublishFormer func(ctx context.Context, ids [][]byte) error
 	// Level returns the feature level of the region.
 	Level func() uint32
 	// Rejecting lists the peers that reject the connections of this region.
@@ -75,6 +76,9 @@ func New(cfg Config) (*Runner, error) {
 	r := &Runner{cfg: cfg, derived: map[string]hpke.PrivateKey{}}
 	if cfg.FormerKeys == nil {
 		r.cfg.FormerKeys = func(context.Context, string) ([][]byte, error) { return nil, nil }
+	}
+	if cfg.PublishFormer == nil {
+		r.cfg.PublishFormer = func(context.Context, [][]byte) error { return nil }
 	}
 	r.rejecting.Store(new([][16]byte))
 	var err error

@@ -33,7 +33,7 @@ func TestSecretRegions_Relay(t *testing.T) {
 	secretWritesAreChecked(dc1, dc3)
 	secretChangesPropagate(dc1, dc3)
 
-	// Neither side writes while nothing changes, nor when it has a new leader or a new tenant key, or the home a new master key.
+	// Neither side writes while nothing changes, nor when it has a new leader or a new master key.
 	dc1.reports("db/main", "dc3@4=;")
 	revisions := func() (all []uint64) {
 		for _, r := range slices.Concat(dc1.records(record.KindSecret), dc1.records(record.KindSecretReplica), dc3.records(record.KindSecret)) {
@@ -44,9 +44,10 @@ func TestSecretRegions_Relay(t *testing.T) {
 		return all
 	}
 	before := revisions()
-	dc1.run("secret rekey --master")
-	dc1.run("secret rekey")
-	dc3.run("secret rekey")
+	for _, s := range []secretSite{dc1, dc3} {
+		s.run("secret rekey --master")
+		s.run("secret rekey")
+	}
 	dc1.restart(func() {
 		dc3.restart(func() {})
 		dc3.reads("db/main", 0, replicaCanary+"4")

@@ -30,6 +30,17 @@ func (s secretSite) replicationSeed() []byte {
 	return seed
 }
 
+// awaitsKeyOf waits until s knows the current replication key of a peer.
+func (s secretSite) awaitsKeyOf(peer secretSite) {
+	s.t.Helper()
+	key, err := hpke.MLKEM768X25519().DeriveKeyPair(peer.replicationSeed())
+	s.must(err)
+	s.until("true", func() string {
+		region, _ := s.Running().Live.View().RegionNamed(peer.Config.Region)
+		return fmt.Sprint(bytes.Equal(region.Region.GetSecretsKey(), key.PublicKey().Bytes()))
+	})
+}
+
 // opensDataKey reports whether a replication key opens the data key of version 1 of db/main in the record that s has.
 func (s secretSite) opensDataKey(seed []byte, home secretSite) bool {
 	s.t.Helper()
@@ -137,28 +148,60 @@ func TestSecretRegions_MasterRotation(t *testing.T) {
 	need.Server(t)
 	t.Parallel()
 	dc1, dc2, dc3 := startSecretSites(t)
-	dc1.put("db/main", "one", "dc3")
-	dc3.reads("db/main", 0, "one")
-	dc2.until("[2]", func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) })
+	relayed := func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) }
+	dc1.put("earlier", "one", "dc3")
+	dc3.reads("earlier", 0, "one")
 	leaked := dc3.replicationSeed()
 	dc3.run("secret rekey --master")
-	dc2.until("leaked: false, new: true", func() string {
-		return fmt.Sprintf("leaked: %v, new: %v", dc2.opensDataKey(leaked, dc1), dc2.opensDataKey(dc3.replicationSeed(), dc1))
-	})
+	dc1.awaitsKeyOf(dc3)
+	dc1.put("db/main", "one", "dc3")
+	dc3.reads("db/main", 0, "one")
+	dc2.until("[4]", relayed)
+	if dc2.opensDataKey(leaked, dc1) || !dc2.opensDataKey(dc3.replicationSeed(), dc1) {
+		t.Error("the relay's record must open with the new key, and not with the leaked one")
+	}
 
 	// The home is lost before it hears of the next key, so only the former one opens its last version.
 	dc1.must(dc1.all.SetCut("dc1", "dc3", true))
 	dc1.must(dc1.all.SetCut("dc2", "dc3", true))
 	dc1.put("db/main", "two")
 	dc1.reports("db/main", "dc3@2=;")
-	dc1.put("later", "its record follows those of db/main", "dc3")
-	dc2.until("[5]", func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) })
+	dc1.put("later", "its records follow those of db/main", "dc3")
+	dc2.until("[7]", relayed)
 	dc1.must(dc1.all.SetCut("dc1", "dc2", true))
 	dc3.run("secret rekey --master")
 	dc3.restart(func() {})
 	dc1.must(dc1.all.SetCut("dc2", "dc3", false))
 	dc3.reads("db/main", 0, "two")
 	dc3.reports("db/main", "problem=;")
+}
+
+// TestSecretRegions_RestoreBeforeRotation gives a region records for a key that its backup lacks, while their home is lost.
+func TestSecretRegions_RestoreBeforeRotation(t *testing.T) {
+	need.Server(t)
+	t.Parallel()
+	dc1, dc2, dc3 := startSecretSites(t)
+	dc1.put("db/main", "one", "dc3")
+	dc3.reads("db/main", 0, "one")
+	backup := filepath.Join(t.TempDir(), "dc3.scbackup")
+	dc3.run("backup create --out " + backup)
+	dc3.run("secret rekey --master")
+	dc1.awaitsKeyOf(dc3)
+	dc1.put("db/main", "two")
+	dc1.run("secret destroy db/main --version 1")
+	dc3.reads("db/main", 1, "is destroyed")
+	dc1.must(dc1.all.SetCut("dc1", "dc3", true))
+	dc1.put("later", "its records follow those of db/main", "dc3")
+	dc3.reads("later", 0, "its records")
+	dc1.must(dc1.all.SetCut("dc1", "dc2", true))
+	dc3.restoreFrom(backup)
+	dc3.until("[0]", func() string { return fmt.Sprintf("[%d]", len(dc3.records(record.KindSecretValue))) })
+	if n, err := dc3.Running().Secrets.Replicas.Behind(dc3.ctx, dc1.Running().Identity.RegionID); n != 2 || err != nil {
+		t.Errorf("a takeover sees %d secrets that are behind, want 2: %v", n, err)
+	}
+	dc1.must(dc1.all.SetCut("dc1", dc2.Config.Region, false))
+	dc1.must(dc1.all.SetCut("dc1", "dc3", false))
+	dc3.reads("db/main", 0, "two")
 }
 
 // TestSecretRegions_Failures covers sealed leaders, and a home that is restored from old data.

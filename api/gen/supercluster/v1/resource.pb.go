@@ -3040,9 +3040,11 @@ type Region struct {
 	// federated namespaces depend on. Peers can serve those proxies without it.
 	SelfContainedTenants []string `protobuf:"bytes,45,rep,name=self_contained_tenants,json=selfContainedTenants,proto3" json:"self_contained_tenants,omitempty"`
 	// Set if this is a group, which has no location, instances or clients of its own.
-	Group         *Group `protobuf:"bytes,46,opt,name=group,proto3" json:"group,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Group *Group `protobuf:"bytes,46,opt,name=group,proto3" json:"group,omitempty"`
+	// The IDs of earlier values of secrets_key that the region can still use. Records for those keys need not be encrypted again.
+	FormerSecretsKeys [][]byte `protobuf:"bytes,47,rep,name=former_secrets_keys,json=formerSecretsKeys,proto3" json:"former_secrets_keys,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Region) Reset() {
@@ -3204,6 +3206,13 @@ func (x *Region) GetSelfContainedTenants() []string {
 func (x *Region) GetGroup() *Group {
 	if x != nil {
 		return x.Group
+	}
+	return nil
+}
+
+func (x *Region) GetFormerSecretsKeys() [][]byte {
+	if x != nil {
+		return x.FormerSecretsKeys
 	}
 	return nil
 }
@@ -4163,7 +4172,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\rfeature_level\x18\b \x01(\rR\ffeatureLevel\x12#\n" +
 	"\rvault_address\x18\t \x01(\tR\fvaultAddress\x12!\n" +
 	"\fetcd_address\x18\n" +
-	" \x01(\tR\vetcdAddress\"\xec\a\n" +
+	" \x01(\tR\vetcdAddress\"\xac\b\n" +
 	"\x06Region\x12%\n" +
 	"\x02id\x18\x01 \x01(\tB\x15\xbaH\x12r\x102\x0e^[0-9a-f]{32}$R\x02id\x12>\n" +
 	"\x04name\x18\x02 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12*\n" +
@@ -4188,7 +4197,8 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x0eshared_tenants\x18\x1e \x03(\v2\x1d.supercluster.v1.SharedTenantR\rsharedTenants\x12.\n" +
 	"\x06drains\x18\x1f \x03(\v2\x16.supercluster.v1.DrainR\x06drains\x124\n" +
 	"\x16self_contained_tenants\x18- \x03(\tR\x14selfContainedTenants\x12,\n" +
-	"\x05group\x18. \x01(\v2\x16.supercluster.v1.GroupR\x05group\"\xe5\x01\n" +
+	"\x05group\x18. \x01(\v2\x16.supercluster.v1.GroupR\x05group\x12>\n" +
+	"\x13former_secrets_keys\x18/ \x03(\fB\x0e\xbaH\v\x92\x01\b\x10@\"\x04z\x02h\bR\x11formerSecretsKeys\"\xe5\x01\n" +
 	"\fSharedTenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12D\n" +
