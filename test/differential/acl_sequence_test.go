@@ -260,7 +260,8 @@ func (s *sequence) block(token string) (finish func()) {
 		got, allowed := <-done, s.sides[1].do(as(token, get("/v1/kv/a"))).status == http.StatusOK
 		own.client.CloseIdleConnections()
 		expiring := token == placeholder(secretID, 0)
-		if !expiring && (!allowed && got.status != http.StatusForbidden || allowed && allowedBefore && got.body != value) {
+		denied := got.status == http.StatusForbidden || got.status == http.StatusTooManyRequests // failures have a rate limit
+		if !expiring && (!allowed && !denied || allowed && allowedBefore && got.body != value) {
 			s.t.Errorf("the blocking query of %s got %v, and Consul allows the read: %t", token, got, allowed)
 		}
 	}
