@@ -130,8 +130,15 @@ func TestVaultAPI_Programs(t *testing.T) {
 	t.Parallel()
 	d := startVaultDev(t)
 	d.runAll(t, map[string]func(*testing.T){
-		"Agent": d.testAgent, "CLI": d.testVaultCLI, "hvac": d.testHVAC, "Differential": d.testAgainstVault,
+		"Agent": d.testAgent, "CLI": d.testVaultCLI, "hvac": d.testHVAC,
 	})
+}
+
+// TestVaultAPI_Differential has its own server, because hvac changes the settings of the mount.
+func TestVaultAPI_Differential(t *testing.T) {
+	t.Parallel()
+	d := startVaultDev(t)
+	d.runAll(t, map[string]func(*testing.T){"KV": d.testAgainstVault})
 }
 
 func TestVaultEngines_Programs(t *testing.T) {
