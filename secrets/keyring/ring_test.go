@@ -66,6 +66,20 @@ func TestWrap_BindsTenantAndPlace(t *testing.T) {
 	}
 }
 
+func TestBeginMaster_KeepsTheReplicationKeyDuringAnUpgrade(t *testing.T) {
+	level := func() uint32 { return record.LevelSurvival - 1 }
+	ring := keyring.New(keyring.Config{Region: testring.NewRegion(t), Key: testring.NewKey(), Level: level})
+	before, err := ring.RegionKey(t.Context(), keyring.ReplicationKey)
+	must(t, err)
+	begun, err := ring.BeginMaster(t.Context())
+	must(t, err)
+	after, err := ring.RegionKey(t.Context(), keyring.ReplicationKey)
+	must(t, err)
+	if same := bytes.Equal(before, after); !same || !strings.Contains(strings.Join(begun.Warnings, "; "), "was not replaced") {
+		t.Errorf("the key is the same: %v, and the warnings are %q", same, begun.Warnings)
+	}
+}
+
 func TestFirstWritesOfAllNodesAgree(t *testing.T) {
 	r, keys := testring.NewRegion(t), keyring.Keys{Key: testring.NewKey()}
 	nodes := []*testring.Node{r.Start("n1", keys), r.Start("n2", keys), r.Start("n3", keys)}
