@@ -5,19 +5,26 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"regexp"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 )
 
-// connectionsTo counts the established TCP connections to a port.
+// connectionsTo counts the established TCP connections to a port. While other sockets change, a read of the table can
+// repeat or omit rows.
 func (u *user) connectionsTo(port string) int {
-	table, err := os.ReadFile("/proc/net/tcp")
-	u.must(err)
 	number, err := strconv.Atoi(port)
 	u.must(err)
-	return strings.Count(string(table), fmt.Sprintf(":%04X 01 ", number))
+	row, seen := regexp.MustCompile(fmt.Sprintf(`\S+ \S+:%04X 01 `, number)), map[string]bool{}
+	for range 3 {
+		table, err := os.ReadFile("/proc/net/tcp")
+		u.must(err)
+		for _, ends := range row.FindAllString(string(table), -1) {
+			seen[ends] = true
+		}
+	}
+	return len(seen)
 }
 
 // Two built-in sidecars carry concurrent HTTP/1.1 reads on few connections, and the application cannot tell. One that is silent
