@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"supercluster/internal/testutil/need"
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -147,6 +148,9 @@ func typed(t *testing.T, dir string, env []string, script string, wants ...strin
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	out, err := cmd.CombinedOutput()
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+	if os.Geteuid() != 0 { // the next test would be skipped
+		defer wait.For(t, 30*time.Second, "the killed programs have released their ports", func() bool { return takenPort() == 0 })
+	}
 	if err != nil {
 		t.Fatalf("the commands failed: %v\n%s", err, out)
 	}
