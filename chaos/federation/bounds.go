@@ -10,8 +10,8 @@ import (
 // The bounds of the catch-up are multiples of what the same run has measured.
 const (
 	// resumeChecks bounds the time until the first key arrives, in checks of an equal region. A check
-	// takes two round trips. Resuming takes four, after the next attempt to connect.
-	resumeChecks = 8
+	// takes one round trip. Resuming takes four, after the next attempt to connect, which can be 0.4 s away.
+	resumeChecks = 16
 	// The other keys may take transferWrites times as long as writing them, and rampChecks checks,
 	// during which the congestion window grows.
 	transferWrites = 2
