@@ -78,7 +78,8 @@ func (d *durable) findRemoval(entries []pb.Entry) {
 	}
 }
 
-// filter drops messages and lowers commit indexes, in place. Raft repeats both with its next heartbeat.
+// filter drops messages and lowers commit indexes, in place. Raft repeats both with its next heartbeat. It also lowers the
+// hints of rejections.
 func (d *durable) filter(messages []pb.Message) []pb.Message {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -92,6 +93,10 @@ func (d *durable) filter(messages []pb.Message) []pb.Message {
 			if m.To == d.removed && d.commit < d.removal {
 				m.Commit = min(m.Commit, d.removal-1)
 			}
+		case m.Type == pb.ReplicateResp && m.Reject && m.LogIndex <= m.Hint:
+			// This log has another entry at the rejected index. The leader would go back by one entry for each round trip,
+			// and send all later ones each time. The hint makes it continue after the entries that every leader has.
+			m.Hint = min(m.Hint, d.committed)
 		}
 	}
 	return messages

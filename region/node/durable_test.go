@@ -73,3 +73,15 @@ func TestGuardedTransport_DiskFillsDuringSnapshot(t *testing.T) {
 		t.Errorf("the node ends with %v", n.failure)
 	}
 }
+
+func TestDurable_HintOfARejection(t *testing.T) {
+	var d durable
+	d.save(2, 7, pb.Entry{Index: 20})
+	got := d.filter([]pb.Message{
+		{Type: pb.ReplicateResp, Reject: true, LogIndex: 20, Hint: 20},
+		{Type: pb.ReplicateResp, Reject: true, LogIndex: 21, Hint: 20},
+	})
+	if len(got) != 2 || got[0].Hint != 7 || got[1].Hint != 20 {
+		t.Errorf("sent %v, want the hint 7 for a conflict and 20 for a missing entry", got)
+	}
+}
