@@ -60,10 +60,10 @@ func (r *Runner) encryptedFor(key hpke.PrivateKey, rec *pb.StoredSecretReplica) 
 	return bytes.Equal(entryOf(rec, r.cfg.Self).GetKeyId(), keyID(key.PublicKey().Bytes()))
 }
 
-// lacksKey reports whether a record is encrypted for a key that this region has lost.
+// lacksKey reports whether a record is encrypted for a key that this region has lost or cannot read.
 func (r *Runner) lacksKey(ctx context.Context, rec *pb.StoredSecretReplica) bool {
 	key, err := r.privateKey(ctx, rec)
-	return err == nil && len(entryOf(rec, r.cfg.Self).GetDataKey()) > 0 && !r.encryptedFor(key, rec)
+	return len(entryOf(rec, r.cfg.Self).GetDataKey()) > 0 && (err != nil || !r.encryptedFor(key, rec))
 }
 
 // derive returns the key pair of a seed. The caller holds keyMu.
