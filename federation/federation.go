@@ -105,7 +105,9 @@ type Config struct {
 	GroupStores func(tenant, namespace uint32) bool
 	// SendOnce turns duplicates of small changes off. That halves their bytes, and a lost packet delays them by a round trip.
 	SendOnce bool
-	Tuning   Tuning
+	// DirectSnapshots accepts the snapshot of a channel only from its source. A group also has the setting of its Host.
+	DirectSnapshots bool
+	Tuning          Tuning
 
 	Log   *slog.Logger
 	Meter metric.Meter
@@ -212,7 +214,8 @@ func (f *Federation) makeParts() (err error) {
 	f.adopter = f.newAdopter()
 	if f.uplinks, err = imports.New(imports.Config{
 		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.checkHead, Handover: f.adopter.Handover, HostedAt: f.hostedAt,
-		NewLink: func(c link.LinkConfig) (*link.Link, error) { return f.endpoint.NewLink(c) },
+		NewLink:         func(c link.LinkConfig) (*link.Link, error) { return f.endpoint.NewLink(c) },
+		DirectSnapshots: f.cfg.DirectSnapshots || f.cfg.Host != nil && f.cfg.Host.cfg.DirectSnapshots,
 	}); err != nil {
 		return err
 	}

@@ -132,3 +132,52 @@ func TestRelay_Audience(t *testing.T) {
 		}
 	})
 }
+
+func TestRelay_DirectSnapshots(t *testing.T) {
+	for _, direct := range []bool{false, true} {
+		t.Run(fmt.Sprint(direct), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				w := newWorld(t, 40*time.Millisecond)
+				defer w.close()
+				a, b, c := w.region("alpha"), w.region("beta"), w.plan("gamma")
+				c.directSnapshots = direct
+				c.start("n1")
+				c.store.Elect("n1")
+				w.mesh(a, b, c)
+				for _, s := range w.regions {
+					s.federate(a)
+				}
+				w.converge(15 * time.Second)
+				w.cut(a, c)
+				a.put(config("app"), "from the log")
+				w.converge(15 * time.Second)
+
+				w.cut(b, c)
+				time.Sleep(20 * time.Second) // virtual
+				a.put(config("app"), "from a snapshot")
+				w.converge(15*time.Second, a, b)
+				b.trimsLogsOf(a)
+				w.heal(b, c)
+				time.Sleep(30 * time.Second) // virtual
+				before, _ := c.fed().uplinks.Status(b.id)
+				time.Sleep(2 * time.Minute) // virtual
+				if c.has(a, config("app"), "from the log") != direct || c.has(a, config("app"), "from a snapshot") == direct {
+					t.Errorf("the relay's snapshot is applied: %t, want %t", direct, !direct)
+				}
+				if age := c.age(a); (age > time.Minute) != direct {
+					t.Errorf("the copy's age is %v", age)
+				}
+				if after, ok := c.fed().uplinks.Status(b.id); !ok || !after.Since.Equal(before.Since) {
+					t.Error("the link to the relay was reset")
+				}
+				a.put(instance("web/1"), "up")
+				w.until(5*time.Second, "other channels are still relayed", func() bool { return c.has(a, instance("web/1"), "up") })
+
+				w.heal(a, c)
+				w.converge(30 * time.Second)
+				w.linked()
+				w.verify()
+			})
+		})
+	}
+}

@@ -140,6 +140,7 @@ type site struct {
 	founder bool // its nodes start as with --bootstrap
 	// hosts makes its nodes start as with federation.host-group, wiped as in a region of dev that has had peers, and old with an old identity.
 	hosts, wiped, old bool
+	directSnapshots   bool
 	group             *pb.Group // set if it describes itself as a group
 	shared            []string  // addresses of the region, when copies of it live
 }
@@ -235,7 +236,7 @@ func (me *server) run() {
 	fed, err := New(Config{
 		Store: replica{s.store, me.node}, Node: me.node, Socket: socket, Tuning: w.tuning, Log: log, Forward: w.forward, Operator: w.operator,
 		Now:     func() time.Time { return s.store.now().Add(time.Duration(me.ahead.Load())) },
-		Founder: s.founder, History: s.history(), HostGroup: s.hosts, Wiped: s.wiped, OldIdentity: s.old,
+		Founder: s.founder, History: s.history(), HostGroup: s.hosts, Wiped: s.wiped, OldIdentity: s.old, DirectSnapshots: s.directSnapshots,
 		Addresses: s.addresses, AddressOf: s.addressOf, ProbeAddresses: s.addresses, Probe: me.probe, View: s.viewer(),
 		Identity: Identity{
 			RegionID: s.id, Name: s.name, TrustDomain: s.name + ".test", FeedKey: s.feed.Public().(ed25519.PublicKey),

@@ -29,7 +29,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 		ProbeAddresses: e.probeAddresses, Probe: e.askProbe(), CanCommit: e.region.CanCommit,
 		View: e.live.View, Rates: proxies.Rates, Forward: api.forwarded, Proxies: api.proxies, SendOnce: !e.config.Federation.Copies,
 		LoadFile: filepath.Join(e.config.DataDir, "shares.v1"), FrozenFile: filepath.Join(e.config.DataDir, "frozen.v1"),
-		History: e.region.HistoryID, Founder: e.founds(),
+		History: e.region.HistoryID, Founder: e.founds(), DirectSnapshots: !e.config.Federation.RelayedSnapshots,
 		HostGroup: e.config.Federation.HostGroup, Wiped: e.dev && e.founds(), OldIdentity: e.hasOldIdentity(), OwnPart: e.ownPart,
 		GroupStores: func(tenant, namespace uint32) bool { return later.group.Stores(tenant, namespace) },
 		Readiness: func(ctx context.Context, tenants []uint32) *pb.RegionReadiness {

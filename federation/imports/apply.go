@@ -19,6 +19,9 @@ func (p *puller) apply(ctx context.Context, importer *feed.Importer, messages []
 			p.waits() // the peer is alive and says why it sends nothing
 			p.all.cfg.Judge(ctx, m.Refuse.Head)
 		}
+		if m.Type == feed.TypeChunk && p.all.cfg.DirectSnapshots && p.u.Peer.ID != p.name.Region {
+			return p.rejectSnapshot()
+		}
 		op, err := importer.Take(m)
 		if m.Refuse != nil && m.Refuse.Reason == feed.RefusedFenced {
 			return errFenced
@@ -47,6 +50,17 @@ func (p *puller) apply(ctx context.Context, importer *feed.Importer, messages []
 		i += n
 	}
 	return nil
+}
+
+// rejectSnapshot ends a pull without taking the relay for stalled. Its source, or a relay with a longer log, can take the channel over.
+func (p *puller) rejectSnapshot() error {
+	p.waits()
+	if !p.warned {
+		p.warned = true
+		p.all.here.Log.Warn("a channel needs a snapshot, and waits for a direct link to its source", "region", p.all.peers.Name(p.name.Region),
+			"channel", p.name.Channel, "via", p.all.peers.Name(p.u.Peer.ID), "reason", errRelayedSnapshot)
+	}
+	return errRelayedSnapshot
 }
 
 // yield leaves time for other writes after an import of a backlog.

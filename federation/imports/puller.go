@@ -28,6 +28,7 @@ type puller struct {
 	// defersChunks is set if the current snapshot defers its removals. exact is set once the channel is
 	// known to have no deferred copies.
 	defersChunks, exact bool
+	warned              bool // about a rejected snapshot
 	// The current pull: its stamp, and whether the peer has started to answer it.
 	asked  int64
 	opened bool
@@ -71,7 +72,10 @@ func (p *puller) takeAll() []*feed.Message {
 	return all
 }
 
-var errFenced = fault.New(fault.Unavailable, "the region is fenced")
+var (
+	errFenced          = fault.New(fault.Unavailable, "the region is fenced")
+	errRelayedSnapshot = fault.New(fault.Unsupported, "federation.relayed-snapshots is false")
+)
 
 // Pauses after failed pulls. They double from the first to the last.
 const (

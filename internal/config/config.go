@@ -116,8 +116,8 @@ type DNS struct {
 // Health says what checks may do.
 type Health struct{ AllowLinkLocal bool }
 
-// Federation says how this node sends to other regions, and whether it may host a replica of their group.
-type Federation struct{ Copies, HostGroup bool }
+// Federation says how this node replicates with other regions, and whether it may host a replica of their group.
+type Federation struct{ Copies, HostGroup, RelayedSnapshots bool }
 
 // Limits bound what one principal may ask of this node.
 type Limits struct {
@@ -143,7 +143,7 @@ func Default() Server {
 			Probe: "127.0.0.1:8303", Admin: "127.0.0.1:8505",
 		},
 		DNS:        DNS{Domain: "sc.internal", Rate: 5000, Trusted: []string{"127.0.0.0/8", "::1"}, ConsulDomain: "consul"},
-		Federation: Federation{Copies: true},
+		Federation: Federation{Copies: true, RelayedSnapshots: true},
 		Limits:     Limits{ReadRate: 500_000, WriteRate: 200_000, OpenRate: 5_000, Watches: 4096},
 		Mesh:       Mesh{LeafTTL: time.Hour},
 		XDS:        XDS{NewStreamRate: 1000, Rebalance: true},

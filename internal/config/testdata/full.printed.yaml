@@ -92,6 +92,7 @@ health:
 federation:
   copies: false
   host-group: true
+  relayed-snapshots: false
 limits:
   read-rate: 500000
   write-rate: 200000

@@ -25,4 +25,4 @@ limits:
   watches: 100
 log: {level: warn, format: json}
 otlp: {endpoint: "http://127.0.0.1:4317"}
-federation: {copies: false, host-group: true}
+federation: {copies: false, host-group: true, relayed-snapshots: false}
