@@ -80,6 +80,25 @@ func TestBeginMaster_KeepsTheReplicationKeyDuringAnUpgrade(t *testing.T) {
 	}
 }
 
+func TestBeginMaster_ResumedWarnsOfAKeptReplicationKey(t *testing.T) {
+	for _, first := range []uint32{record.LevelSurvival - 1, record.LevelSurvival} {
+		level := first
+		ring := keyring.New(keyring.Config{Region: testring.NewRegion(t), Key: testring.NewKey(), Level: func() uint32 { return level }})
+		_, err := ring.RegionKey(t.Context(), keyring.ReplicationKey)
+		must(t, err)
+		_, err = ring.BeginMaster(t.Context())
+		must(t, err)
+		_, _, err = ring.RewrapKeys(t.Context(), time.Now())
+		must(t, err)
+		level = record.LevelSurvival
+		begun, err := ring.BeginMaster(t.Context())
+		must(t, err)
+		if kept := first < level; !begun.Resumed || (len(begun.Warnings) > 0) != kept {
+			t.Errorf("a rotation that began at level %d resumes with %+v", first, begun)
+		}
+	}
+}
+
 func TestFirstWritesOfAllNodesAgree(t *testing.T) {
 	r, keys := testring.NewRegion(t), keyring.Keys{Key: testring.NewKey()}
 	nodes := []*testring.Node{r.Start("n1", keys), r.Start("n2", keys), r.Start("n3", keys)}

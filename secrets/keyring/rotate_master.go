@@ -12,7 +12,10 @@ import (
 	"supercluster/region/record"
 )
 
-const unchanged = "the master key was not changed"
+const (
+	unchanged          = "the master key was not changed"
+	keptReplicationKey = "the key with which this region receives secrets was not replaced; repeat the command after the upgrade"
+)
 
 // Begun describes the start of a rotation of the master key.
 type Begun struct {
@@ -33,18 +36,22 @@ func (r *Ring) BeginMaster(ctx context.Context) (Begun, error) {
 		if err != nil {
 			return Begun{}, err
 		}
+		replication, _, err := r.read(ctx, regionPrefix+ReplicationKey, record.LevelLocal)
+		if err != nil {
+			return Begun{}, err
+		}
 		if m.stored.GetRekeying() {
-			return Begun{Version: m.current.key.version, Resumed: true}, nil
+			resumed := Begun{Version: m.current.key.version, Resumed: true}
+			if replication != nil && replication.revision != m.revision { // one transaction replaces both keys
+				resumed.Warnings = []string{keptReplicationKey}
+			}
+			return resumed, nil
 		}
 		envelopes, _, err := r.read(ctx, envelopeName, record.LevelLocal)
 		if err != nil {
 			return Begun{}, err
 		} else if envelopes == nil {
 			return Begun{}, damaged(envelopeName)
-		}
-		replication, _, err := r.read(ctx, regionPrefix+ReplicationKey, record.LevelLocal)
-		if err != nil {
-			return Begun{}, err
 		}
 		keys := r.loadKeys()
 		next, warnings, err := r.nextMaster(ctx, keys, m.current.key.version+1)
@@ -57,7 +64,7 @@ func (r *Ring) BeginMaster(ctx context.Context) (Begun, error) {
 			{envelopeName, envelopes.revision, nextEnvelopes(envelopes, next, append(keys.files(), m.current.file))},
 		}
 		if replication != nil && r.cfg.Level != nil && r.cfg.Level() < record.LevelSurvival { // an older leader would publish the old key
-			warnings = append(warnings, "the key with which this region receives secrets was not replaced; repeat the command after the upgrade")
+			warnings = append(warnings, keptReplicationKey)
 		} else if replication != nil { // the earlier versions stay, for the records that were encrypted for them
 			set := replication.under(next.key)
 			set.Keys = append(set.Keys, next.key.wrap(replication.name, replication.current.version+1, randomKey()))
