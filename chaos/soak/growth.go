@@ -27,6 +27,10 @@ const (
 	maxDatabaseBytes = stores * 64 << 20
 	// maxTailBytes is how much of the newest log entries region/schedule has a node keep.
 	maxTailBytes = stores * 64 << 20
+	// tailError is three standard errors of the estimate of a full tail, from a profile with a sample for every 512 KiB.
+	tailError = 24 << 20
+	// maxTables is how many table files region/store lets Pebble keep open. Their number follows the stored history.
+	maxTables = stores * 256
 	// heapHeadroom is the factor by which the heap grows between two collections.
 	heapHeadroom = 2
 )
@@ -38,12 +42,12 @@ func (u usage) otherGoroutines() int64 {
 
 // boundedBytes returns the part of the heap that fills up to a bound.
 func (u usage) boundedBytes() int64 {
-	return min(u.Database, maxDatabaseBytes) + min(u.Tail, maxTailBytes)
+	return min(u.Database, maxDatabaseBytes) + min(u.Tail, maxTailBytes+tailError)
 }
 
 var resources = []resource{
 	{"goroutines", usage.otherGoroutines, 40, 10},
-	{"descriptors", func(u usage) int64 { return u.Descriptors }, 20, 10},
+	{"descriptors", func(u usage) int64 { return u.Descriptors - min(u.Tables, maxTables) }, 20, 10},
 	{"heap_bytes", func(u usage) int64 { return u.Heap - u.boundedBytes() }, 24 << 20, 25},
 	{"resident_bytes", func(u usage) int64 { return u.Resident - heapHeadroom*u.boundedBytes() }, 64 << 20, 50},
 }

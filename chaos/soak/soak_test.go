@@ -62,6 +62,8 @@ func TestGrowths(t *testing.T) {
 		{"one late spike", "", func(i int64) usage { return usage{Goroutines: 300 + i/23*5000} }},
 		{"goroutines", "goroutines", func(i int64) usage { return usage{Goroutines: 300 + 4*i, Descriptors: 80} }},
 		{"descriptors", "descriptors", func(i int64) usage { return usage{Descriptors: 80 + 2*i} }},
+		{"more tables", "", func(i int64) usage { return usage{Descriptors: 80 + 2*i, Tables: 2 * i} }},
+		{"tables beyond their bound", "descriptors", func(i int64) usage { return usage{Descriptors: 600 + 2*i, Tables: 520 + 2*i} }},
 		{"a step that stays", "descriptors", func(i int64) usage { return usage{Descriptors: 80 + i/15*50} }},
 		{"heap", "heap_bytes", func(i int64) usage { return usage{Heap: (60 + 3*i) << 20} }},
 		{"extra connections", "", func(i int64) usage { return usage{Goroutines: 800 + i/2*17, Connections: 4 + i/2} }},

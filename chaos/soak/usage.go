@@ -26,6 +26,8 @@ type usage struct {
 	CPUSeconds  float64 `json:"cpu_seconds"`
 	// Connections is a server's connections to other regions.
 	Connections int64 `json:"link_connections,omitempty"`
+	// Tables is the part of Descriptors that is Pebble's table files.
+	Tables int64 `json:"table_files,omitempty"`
 	// Database is the part of Heap that is memtables and cached blocks, and Tail the part that is log entries for incremental backups.
 	Database int64 `json:"database_bytes,omitempty"`
 	Tail     int64 `json:"tail_bytes,omitempty"`
@@ -69,14 +71,25 @@ func lowest(before, u usage) usage {
 	if u.otherGoroutines() < before.otherGoroutines() {
 		before.Goroutines, before.Connections = u.Goroutines, u.Connections
 	}
-	before.Descriptors, before.Resident, before.CPUSeconds = min(before.Descriptors, u.Descriptors), min(before.Resident, u.Resident), u.CPUSeconds
+	if u.Descriptors < before.Descriptors {
+		before.Descriptors, before.Tables = u.Descriptors, u.Tables
+	}
+	before.Resident, before.CPUSeconds = min(before.Resident, u.Resident), u.CPUSeconds
 	return before
 }
 
 func readProcess(p *procs.Process) (usage, error) {
-	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.Cmd.Process.Pid))
+	dir := fmt.Sprintf("/proc/%d/fd", p.Cmd.Process.Pid)
+	open, err := os.ReadDir(dir)
 	resident, files := p.Memory()
-	return usage{Descriptors: int64(len(open)), Resident: resident - files, CPUSeconds: p.CPU().Seconds()}, err
+	u := usage{Descriptors: int64(len(open)), Resident: resident - files, CPUSeconds: p.CPU().Seconds()}
+	for _, descriptor := range open {
+		// A table that was deleted but is still open has another suffix, and counts as a leak.
+		if path, _ := os.Readlink(filepath.Join(dir, descriptor.Name())); strings.HasSuffix(path, ".sst") {
+			u.Tables++
+		}
+	}
+	return u, err
 }
 
 func (w *world) readProgram(ctx context.Context, p *program, collect bool, prefix string) (usage, error) {
