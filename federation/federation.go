@@ -176,6 +176,7 @@ func New(cfg Config) (*Federation, error) {
 	cfg.Tuning.Fill()
 	f := &Federation{cfg: cfg, here: &local.Region{
 		Identity: cfg.Identity, Node: cfg.Node, Store: cfg.Store, Now: cfg.Now, Tuning: cfg.Tuning, Log: cfg.Log, Meter: cfg.Meter,
+		DirectSnapshots: cfg.DirectSnapshots || cfg.Host != nil && cfg.Host.cfg.DirectSnapshots,
 	}}
 	if err := f.makeParts(); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the federation metrics")
@@ -214,8 +215,7 @@ func (f *Federation) makeParts() (err error) {
 	f.adopter = f.newAdopter()
 	if f.uplinks, err = imports.New(imports.Config{
 		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.checkHead, Handover: f.adopter.Handover, HostedAt: f.hostedAt,
-		NewLink:         func(c link.LinkConfig) (*link.Link, error) { return f.endpoint.NewLink(c) },
-		DirectSnapshots: f.cfg.DirectSnapshots || f.cfg.Host != nil && f.cfg.Host.cfg.DirectSnapshots,
+		NewLink: func(c link.LinkConfig) (*link.Link, error) { return f.endpoint.NewLink(c) },
 	}); err != nil {
 		return err
 	}

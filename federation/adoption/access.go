@@ -79,7 +79,7 @@ func (t *takeover) checkAccess(ctx context.Context, tenants []uint32) error {
 	for _, v := range all {
 		for _, g := range v.regions {
 			if g.id != t.Region && g.err == nil && !t.DryRun && v.regions[0].behind(g.MoveReport) {
-				return busy("region %s is importing the newer copy of region %s", t.self(), g.name)
+				return t.errBehind(g.name)
 			}
 		}
 		if err := t.checkWitnesses(v); err != nil {

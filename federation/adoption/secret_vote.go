@@ -142,7 +142,7 @@ func (t *takeover) checkSecretVotes(v *survey) error {
 			}
 			finished[g.id] = true
 		case here.behind(g.MoveReport) && t.cfg.Peers.Find(t.Region) != nil && !t.DryRun:
-			return busy("region %s is importing the newer copy of region %s", here.name, g.name)
+			return t.errBehind(g.name)
 		}
 	}
 	for _, g := range v.regions {

@@ -204,6 +204,15 @@ func (t *takeover) checkSilence(by string, quiet time.Duration) error {
 	}
 }
 
+// errBehind makes the takeover wait for the newer copy that a peer has.
+func (t *takeover) errBehind(peer string) error {
+	unless := ""
+	if t.cfg.Here.DirectSnapshots {
+		unless = ", unless that requires a snapshot: federation.relayed-snapshots is false"
+	}
+	return busy("region %s is importing the newer copy of region %s%s", t.self(), peer, unless)
+}
+
 // check fails unless the reports allow the takeover of a placement.
 func (t *takeover) check(v *survey) error {
 	here := &v.regions[0]
@@ -222,7 +231,7 @@ func (t *takeover) check(v *survey) error {
 			return fault.New(fault.Conflict, "region %s has already become the home of %s", t.cfg.Peers.Name(regionID(g.GetHome())), v.what).
 				WithHint("see `supercluster federation status`")
 		case here.behind(g.MoveReport) && t.cfg.Peers.Find(t.Region) != nil:
-			behind = busy("region %s is importing the newer copy of region %s", here.name, g.name)
+			behind = t.errBehind(g.name)
 		}
 	}
 	if err := t.checkWitnesses(v); err != nil {

@@ -19,8 +19,8 @@ func (p *puller) apply(ctx context.Context, importer *feed.Importer, messages []
 			p.waits() // the peer is alive and says why it sends nothing
 			p.all.cfg.Judge(ctx, m.Refuse.Head)
 		}
-		if m.Type == feed.TypeChunk && p.all.cfg.DirectSnapshots && p.u.Peer.ID != p.name.Region {
-			return p.rejectSnapshot()
+		if m.Type == feed.TypeChunk && p.all.here.DirectSnapshots && p.u.Peer.ID != p.name.Region {
+			return p.rejectSnapshot(ctx)
 		}
 		op, err := importer.Take(m)
 		if m.Refuse != nil && m.Refuse.Reason == feed.RefusedFenced {
@@ -52,13 +52,21 @@ func (p *puller) apply(ctx context.Context, importer *feed.Importer, messages []
 	return nil
 }
 
-// rejectSnapshot ends a pull without taking the relay for stalled. Its source, or a relay with a longer log, can take the channel over.
-func (p *puller) rejectSnapshot() error {
-	p.waits()
-	if !p.warned {
-		p.warned = true
-		p.all.here.Log.Warn("a channel needs a snapshot, and waits for a direct link to its source", "region", p.all.peers.Name(p.name.Region),
-			"channel", p.name.Channel, "via", p.all.peers.Name(p.u.Peer.ID), "reason", errRelayedSnapshot)
+// rejectedFor is the pause after a rejected snapshot, because each attempt transfers its first chunks.
+const rejectedFor = time.Minute
+
+// rejectSnapshot ends a pull after a pause, in which the relay does not count as stalled. The source, or a relay with a longer log, can
+// take the channel over meanwhile.
+func (p *puller) rejectSnapshot(ctx context.Context) error {
+	p.all.here.Log.Warn("a channel needs a snapshot, and waits for a direct link to its source", "region", p.all.peers.Name(p.name.Region),
+		"channel", p.name.Channel, "via", p.all.peers.Name(p.u.Peer.ID), "reason", errRelayedSnapshot)
+	if err := p.in.send(ctx, &feed.Message{Type: feed.TypeStop, Region: p.name.Region, Channel: p.name.Channel}); err != nil {
+		return err
+	}
+	for began := time.Now(); time.Since(began) < rejectedFor; {
+		if p.waits(); !lifecycle.Sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
 	}
 	return errRelayedSnapshot
 }

@@ -28,7 +28,6 @@ type puller struct {
 	// defersChunks is set if the current snapshot defers its removals. exact is set once the channel is
 	// known to have no deferred copies.
 	defersChunks, exact bool
-	warned              bool // about a rejected snapshot
 	// The current pull: its stamp, and whether the peer has started to answer it.
 	asked  int64
 	opened bool

@@ -29,8 +29,6 @@ type Config struct {
 	Handover func(region [16]byte) (local.Handover, error)
 	// HostedAt returns the address of this server's own replica of a peer that is a group, or "". It may be nil.
 	HostedAt func(peer *pb.Region) string
-	// DirectSnapshots rejects snapshots from relays. The signed heads prove each change in a log, but not the records of a snapshot.
-	DirectSnapshots bool
 }
 
 // Uplinks are this node's links to all peers. Only the leader has them. It imports channels and makes calls over them.

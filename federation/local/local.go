@@ -101,6 +101,8 @@ type Region struct {
 	Tuning Tuning
 	Log    *slog.Logger
 	Meter  metric.Meter
+	// DirectSnapshots rejects snapshots from relays. The signed heads prove each change in a log, but not the records of a snapshot.
+	DirectSnapshots bool
 }
 
 // proposeWithin is the timeout of Propose.
