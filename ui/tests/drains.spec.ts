@@ -53,6 +53,14 @@ test("an operator previews, starts and ends a drain, and reads its report", asyn
   await expect(page.getByRole("button", { name: "End drain" })).toBeHidden();
   await expect(page.getByRole("row", { name: /^web \S+ dc1 / })).toBeVisible();
 
+  await page.goto(regions.url("drains"));
+  await page
+    .getByRole("row", { name: /undrain/i })
+    .getByRole("link")
+    .first()
+    .click();
+  await expect(page.getByRole("row", { name: /^web \S+ dc1 – – dc1 100%/ })).toBeVisible();
+
   await page.goto(regions.url("drains/unknown"));
   await expect(page.getByRole("alert")).toContainText("unknown");
 });

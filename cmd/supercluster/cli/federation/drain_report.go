@@ -91,6 +91,9 @@ func drainTable(t *cli.Table, r *pb.DrainReport, preview bool) {
 			serviceText(row), row.GetCallers(), fmt.Sprintf("%.1f", row.GetRate()),
 			sharesText(d, row, row.GetBefore(), (*pb.DrainShare).GetBefore), sharesText(d, row, row.GetAfter(), (*pb.DrainShare).GetAfter),
 		}
+		if d.GetUndrain() && !preview && row.GetRate() == 0 { // nothing was recorded before it
+			cells[2], cells[3] = "-", "-"
+		}
 		if preview {
 			t.Header, cells = append(t.Header, "FITS"), append(cells, fitText(row))
 		} else if measured {

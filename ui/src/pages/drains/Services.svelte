@@ -49,7 +49,11 @@
       {#if row.kept}<small><Message text={row.kept} /></small>{/if}
     </td>
     <td class="nowrap">{row.callers}</td>
-    {#if !preview}
+    {#if !preview && report.drain?.undrain && !row.rate}
+      <!-- Nothing was recorded before it. -->
+      <td class="number">–</td>
+      <td>–</td>
+    {:else if !preview}
       <td class="number">{rate(row.rate)}</td>
       {@render shares(row, "before")}
     {/if}
@@ -63,7 +67,7 @@
       <td class="number">{change(row, ({ p99 }) => duration(p99))}</td>
     {/if}
   {/snippet}
-  {#snippet empty()}<p class="note">The report has no services that you may read.</p>{/snippet}
+  {#snippet empty()}<p class="note">The report has no services, or none that you may read.</p>{/snippet}
 </Table>
 {#if report.omitted}<p class="note">The report omits {count(report.omitted, "further row")}.</p>{/if}
 
