@@ -120,6 +120,23 @@ test.describe("with a server of its own", () => {
     await expect(clear).toBeVisible({ timeout: 60_000 });
   });
 
+  test("the overview finds routes to a missing port, an empty region and draining instances", async ({ page }) => {
+    await own.sh(`supercluster tenant create routes
+      supercluster service register web -t routes --id web-1 --address 127.0.0.1 --port 9
+      supercluster route put web -t routes --host web.example --service web`);
+    await page.route("**/api/v1/tenants?*", (route) => route.fulfill({ json: { tenants: [{ name: "routes" }] } }));
+    await page.goto(own.url("?tenant=routes"));
+    await expect(page.getByText("No problems found")).toBeVisible();
+    const findings = page.getByRole("list", { name: "Findings" });
+    await own.apply(
+      `{kind: route, name: bad, hosts: [bad.example], backends: [{service: web, port: nope}, {service: web, region: dc2}]}`,
+      "-t routes",
+    );
+    await expect(findings).toContainText("2 routed services have no instance: default/web:nope, default/web in dc2");
+    await own.sh("supercluster service deregister web web-1 -t routes --drain 5m");
+    await expect(findings).toContainText("3 routed services have no instance");
+  });
+
   test("the overview checks other tenants, served namespaces and the proxies of gateways", async ({ page }) => {
     const findings = page.getByRole("list", { name: "Findings" });
     let proxies: object[] = [];

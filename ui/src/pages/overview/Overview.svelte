@@ -67,7 +67,10 @@
   );
   const traffic = followTrafficFindings(() => !!mayDiagnose, proxies);
   const findings = $derived([...regionFindings(regions), ...traffic.findings]);
-  const loading = $derived((mayMap !== false && !regions.data) || regions.late || traffic.loading);
+  // The counts follow each change, so they can show a critical service before the findings do.
+  const loading = $derived(
+    (mayMap !== false && !regions.data) || regions.late || traffic.loading || !!services.data?.counts?.critical,
+  );
 </script>
 
 <Page title="Overview" description="The state of the mesh, as region {region} sees it.">

@@ -1,6 +1,6 @@
 // The problems that make requests fail although the servers and the links are healthy.
 import { may, maySome } from "../../api/access.svelte";
-import { api } from "../../api/http";
+import { api, ApiError } from "../../api/http";
 import { listOf } from "../../api/lists";
 import { query, type Query } from "../../api/query.svelte";
 import type {
@@ -8,19 +8,23 @@ import type {
   ListDrainsResponse,
   ListProxiesResponse,
   ListServicesResponse,
+  LookupResponse,
   ServiceSummary,
 } from "../../api/types";
 import { count, number } from "../../components/format";
 import { href, inScope, scope } from "../../shell/router.svelte";
 import { inForce, placeOf } from "../drains/drain";
 import { proxyState } from "../proxies/proxy";
-import { pathOfRoute, pathsOfGateway, type Destination } from "../traffic/paths";
+import { destinationName, pathOfRoute, pathsOfGateway, type Destination } from "../traffic/paths";
 import { followCritical } from "./critical.svelte";
 import { listed, unread, type Finding } from "./findings";
 import { followSilent, gatewayFindings } from "./gateways.svelte";
 
 /** The most services of routes that are checked, and the most names that a request can have. */
 const [maxRouted, maxNames] = [1000, 200];
+
+/** The most ports and regions of destinations that are checked. Each takes a request. */
+const maxNarrowed = 20;
 
 /** The most namespaces whose routes are checked because a gateway serves them. */
 const maxServed = 20;
@@ -57,10 +61,25 @@ async function readRouted(places: Place[], gateways: Gateway[]): Promise<Routed[
       .flatMap(({ branches }) => branches)
       .flatMap(({ to, share, mirror }) => (share > 0 && !mirror ? { ...to, tenant } : [])),
   );
-  return distinct(used, (to) => idOf(to, to.service));
+  return distinct(used, (to) => idOf(to, to.id));
 }
 
-/** Returns the services that have no instances, and those that are not in the list. */
+const isNarrowed = ({ port, region }: Routed): boolean => !!(port || region);
+
+/** Reports whether a service lacks the port of a destination, or instances in its region. The server knows the aliases. */
+async function lacksTarget({ tenant, namespace, service, port, region }: Routed, row: ServiceSummary) {
+  try {
+    const params = { tenant, namespace, port, region };
+    const { endpoints } = await api.get<LookupResponse>(`/lookup/${encodeURIComponent(service)}`, params);
+    return !!region && !endpoints.length && !row.summary_regions.length;
+  } catch (error) {
+    const { kind } = ApiError.from(error);
+    if (kind !== "not-found" && kind !== "denied") throw error;
+    return kind === "not-found";
+  }
+}
+
+/** Returns the destinations that no instance serves, and those whose service is not in the list. */
 async function readUnserved(routed: Routed[]): Promise<{ to: Routed; exists: boolean }[]> {
   const found: Record<string, ServiceSummary | undefined> = {};
   for (const { tenant } of distinct(routed, (to) => to.tenant)) {
@@ -73,17 +92,21 @@ async function readUnserved(routed: Routed[]): Promise<{ to: Routed; exists: boo
       for (const row of services) found[idOf({ tenant, namespace: row.namespace }, row.name)] = row;
     }
   }
-  return routed.flatMap((to) => {
+  const narrowed = routed.filter(isNarrowed).slice(0, maxNarrowed);
+  const unserved = [];
+  for (const to of routed) {
     const row = found[idOf(to, to.service)];
-    return row?.instances || row?.summary_regions.length ? [] : { to, exists: !!row };
-  });
+    const served = row && (row.instances > row.draining || row.summary_regions.length);
+    if (!served || (narrowed.includes(to) && (await lacksTarget(to, row)))) unserved.push({ to, exists: !!row });
+  }
+  return unserved;
 }
 
 function routeFindings(unserved: { to: Routed; exists: boolean }[] = []): Finding[] {
   // A service that is not in the list may only be hidden from the user.
   const names = unserved
     .filter(({ to: { tenant, namespace }, exists }) => exists || may("list", "service", "", { tenant, namespace }))
-    .map(({ to }) => idOf(to, to.service));
+    .map(({ to }) => idOf(to, destinationName(to, to.namespace)));
   if (!names.length) return [];
   const detail = `${count(names.length, "routed service has", "routed services have")} no instance: ${listed(names)}`;
   return [{ check: "routes", result: "failed", detail, link: { text: "Open Traffic", href: href(["traffic"]) } }];
@@ -177,6 +200,8 @@ export function followTrafficFindings(wanted: () => boolean, proxies: Query<List
           `Routes: those of namespace ${scope.namespace}${served.length ? " and of the namespaces that its gateways serve" : ""} that you may list.`,
         served.length > maxServed && `Served namespaces: the first ${maxServed}.`,
         (routed.data?.length ?? 0) > maxRouted && `Routed services: the first ${number(maxRouted)}.`,
+        (routed.data?.filter(isNarrowed).length ?? 0) > maxNarrowed &&
+          `Routed ports and regions: the first ${maxNarrowed}.`,
         proxies.data?.next_page_token && `Proxies: the first ${number(proxies.data.proxies.length)}.`,
         denied.length > 0 && `Not checked, because of your permissions: ${denied.join(", ")}.`,
       ].flatMap((text) => text || []);
