@@ -48,13 +48,21 @@ type Stats struct {
 }
 
 // Peer returns the server at the other end.
-func (c *Conn) Peer() Peer { return c.peer }
+func (c *Conn) Peer() Peer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.peer
+}
 
 // Dialed reports whether this end opened the connection.
 func (c *Conn) Dialed() bool { return c.dialed }
 
 // Extra reports whether this is an additional connection of a link, which carries only streams of bulk classes.
-func (c *Conn) Extra() bool { return c.extra }
+func (c *Conn) Extra() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.extra
+}
 
 // Done returns a channel that is closed when the connection has ended.
 func (c *Conn) Done() <-chan struct{} { return c.raw.Context().Done() }

@@ -85,6 +85,21 @@ func (c *Conn) exchangeHellos(ctx context.Context, raw *quic.Stream) error {
 	if err != nil {
 		return asFault(err)
 	}
+	if err := c.negotiate(own, peer); err != nil {
+		return err
+	}
+	raw.CancelRead(0) // the stream carries nothing after the hello
+	_ = raw.Close()
+	c.datagrams = c.raw.ConnectionState().SupportsDatagrams.Remote
+	c.spawn(c.acceptStreams)
+	c.spawn(c.receiveDuplicates)
+	return nil
+}
+
+// negotiate stores what both ends agree on. It locks, because Endpoint.Conns already returns the connection.
+func (c *Conn) negotiate(own, peer protocol.Hello) (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.joining {
 		c.peer.Region = peer.Region // not authenticated: there is no verified certificate to compare with
 	}
@@ -93,10 +108,5 @@ func (c *Conn) exchangeHellos(ctx context.Context, raw *quic.Stream) error {
 	}
 	c.extra = c.extra || peer.Extra && !c.dialed
 	c.peer.Version, c.peer.Level = c.negotiated.Version, c.negotiated.Level
-	raw.CancelRead(0) // the stream carries nothing after the hello
-	_ = raw.Close()
-	c.datagrams = c.raw.ConnectionState().SupportsDatagrams.Remote
-	c.spawn(c.acceptStreams)
-	c.spawn(c.receiveDuplicates)
 	return nil
 }

@@ -102,6 +102,9 @@ func (e *Endpoint) observeRTT(_ context.Context, o metric.Float64Observer) error
 	defer e.mu.Unlock()
 	best := map[[16]byte]float64{}
 	for c := range e.conns {
+		if c.joining { // its region is only a claim
+			continue
+		}
 		rtt := c.Stats().RTT.Seconds()
 		if old, ok := best[c.peer.Region]; !ok || rtt < old {
 			best[c.peer.Region] = rtt
