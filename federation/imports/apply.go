@@ -64,7 +64,8 @@ func (p *puller) rejectSnapshot(ctx context.Context) error {
 		return err
 	}
 	for began := time.Now(); time.Since(began) < rejectedFor; {
-		if p.waits(); !lifecycle.Sleep(ctx, time.Second) {
+		p.waits()
+		if !lifecycle.Sleep(ctx, time.Second) {
 			return ctx.Err()
 		}
 	}
