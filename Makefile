@@ -46,7 +46,8 @@ LEAN_FLAGS += '-toolexec=env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1500MiB'
 # gRPC's debug pages, which nothing serves, call methods by name. That makes the linker keep every method of every type.
 LEAN_FLAGS += -tags=grpcnotrace
 TIERS := $(addprefix tier-,long long-commands long-node long-engines long-federation long-chaos comparisons counts \
-	race race-suites race-servers race-federation race-operator race-commands race-node race-proxy race-controller seeds seeds-consul seeds-operator)
+	race race-suites race-servers race-federation race-operator race-commands race-node race-regions race-survival \
+	race-proxy race-controller seeds seeds-consul seeds-operator)
 TESTS := quick format-check vet analyze lean-build released demo test test-integration test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400

@@ -38,7 +38,9 @@ race-servers       | api/server, xds and test/engines, likewise      | tier-race
 race-federation    | federation, likewise                            | tier-race-federation | $regions
 race-operator      | its sequences of operator actions, likewise     | tier-race-operator   | federation/
 race-commands      | test/cli, likewise                              | tier-race-commands   | cmd/ node/ test/cli/
-race-node          | test/node, likewise                             | tier-race-node       | $product test/node/
+race-node          | most of test/node, likewise                     | tier-race-node       | $product test/node/
+race-regions       | its tests of federated regions, likewise        | tier-race-regions    | $product test/node/
+race-survival      | its tests of surviving namespaces, likewise     | tier-race-survival   | $product test/node/
 race-proxy         | the proxy with real clients and peers, likewise | tier-race-proxy      | $traffic test/builtin/ test/proxies/
 race-controller    | the Kubernetes controller, likewise             | tier-race-controller | kubernetes/ client/ internal/compat/
 seeds              | all seeds, and the full counts of large tests   | tier-seeds           | $product test/node/ test/engines/ test/proxies/

@@ -55,6 +55,9 @@ pure=(
 alone=(chaos/demo chaos/leaders)
 # The largest suites start first, and have their own parts in the full tier.
 largest=(test/cli test/node test/engines federation)
+# Under the race detector, these tests of test/node have their own parts too.
+of_regions='^Test(Regions|Rejoin|Retire|MeshRegions|SecretHomes|SecretRegions|SharedAccess)'
+of_survival='^TestSurvival'
 # These compare SuperCluster with other programs.
 comparisons=(test/differential test/proxies)
 # These need a cluster or further programs, which their own make targets provide.
@@ -143,7 +146,7 @@ cover() {
 }
 
 case "${1:-}" in
-compile | long | long-node | long-chaos | race | race-suites | race-node) build_releases ;;
+compile | long | long-node | long-chaos | race | race-suites | race-node | race-regions | race-survival) build_releases ;;
 long-commands | race-commands)
 	build_releases
 	build_next_release
@@ -183,7 +186,12 @@ race-federation)
 	;;
 race-operator) race -run '^TestOperatorActions$' all federation ;;
 race-commands) race_with_server test/cli ;;
-race-node) race_with_server test/node ;;
+race-node)
+	flags=(-skip "$of_regions|$of_survival")
+	race_with_server test/node
+	;;
+race-regions) with_race_server race -run "$of_regions" all test/node ;;
+race-survival) with_race_server race -run "$of_survival" all test/node ;;
 race-proxy) at_once=1 with_race_server run -run '^Test(HTTP2Clients|Peers)_' full test/builtin test/proxies ;;
 seeds-consul) SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul all test/differential ;;
 seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -run TestOperatorActions all federation ;;
