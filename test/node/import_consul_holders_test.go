@@ -121,7 +121,8 @@ func (c consulImport) testInterrupted(t *testing.T) {
 	c.policy(t, "no-prod", "", `key_prefix "prod/" { policy = "deny" }`)
 	const links = `"Policies": [{"Name": "all"}]`
 	deleted, narrowed := c.token(t, "deleted", links), c.token(t, "narrowed", links)
-	c.token(t, "unchanged", links)
+	// Tokens are written in the order of their IDs. If the rejected management token were last, its result would be unknown.
+	c.token(t, "unchanged", links+`, "AccessorID": "ffffffff-ffff-4fff-8fff-ffffffffffff"`)
 	c.importKilled(t, 4) // with the management token
 	deleted.gets(t, http.StatusOK, http.MethodPut, "kv/a")
 
