@@ -47,7 +47,7 @@ LEAN_FLAGS += '-toolexec=env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1500MiB'
 LEAN_FLAGS += -tags=grpcnotrace
 TIERS := $(addprefix tier-,long long-commands long-node long-engines long-federation long-chaos comparisons counts \
 	race race-suites race-servers race-federation race-operator race-commands race-node race-regions race-survival \
-	race-proxy race-controller seeds seeds-consul seeds-operator)
+	race-survival-rest race-proxy race-controller seeds seeds-consul seeds-operator)
 TESTS := quick format-check vet analyze lean-build released demo test test-integration test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400

@@ -40,7 +40,8 @@ race-operator      | its sequences of operator actions, likewise     | tier-race
 race-commands      | test/cli, likewise                              | tier-race-commands   | cmd/ node/ test/cli/
 race-node          | most of test/node, likewise                     | tier-race-node       | $product test/node/
 race-regions       | its tests of federated regions, likewise        | tier-race-regions    | $product test/node/
-race-survival      | its tests of surviving namespaces, likewise     | tier-race-survival   | $product test/node/
+race-survival      | those of surviving namespaces, A to L, likewise | tier-race-survival   | $product test/node/
+race-survival-rest | the others of surviving namespaces, likewise    | tier-race-survival-rest | $product test/node/
 race-proxy         | the proxy with real clients and peers, likewise | tier-race-proxy      | $traffic test/builtin/ test/proxies/
 race-controller    | the Kubernetes controller, likewise             | tier-race-controller | kubernetes/ client/ internal/compat/
 seeds              | all seeds, and the full counts of large tests   | tier-seeds           | $product test/node/ test/engines/ test/proxies/

@@ -57,7 +57,7 @@ alone=(chaos/demo chaos/leaders)
 largest=(test/cli test/node test/engines federation)
 # Under the race detector, these tests of test/node have their own parts too.
 of_regions='^Test(Regions|Rejoin|Retire|MeshRegions|SecretHomes|SecretRegions|SharedAccess)'
-of_survival='^TestSurvival'
+of_survival='^TestSurvival_'
 # These compare SuperCluster with other programs.
 comparisons=(test/differential test/proxies)
 # These need a cluster or further programs, which their own make targets provide.
@@ -146,7 +146,7 @@ cover() {
 }
 
 case "${1:-}" in
-compile | long | long-node | long-chaos | race | race-suites | race-node | race-regions | race-survival) build_releases ;;
+compile | long | long-node | long-chaos | race | race-suites | race-node | race-regions | race-survival*) build_releases ;;
 long-commands | race-commands)
 	build_releases
 	build_next_release
@@ -191,7 +191,8 @@ race-node)
 	race_with_server test/node
 	;;
 race-regions) with_race_server race -run "$of_regions" all test/node ;;
-race-survival) with_race_server race -run "$of_survival" all test/node ;;
+race-survival) with_race_server race -run "${of_survival}[A-L]" all test/node ;;
+race-survival-rest) with_race_server race -run "${of_survival}[^A-L]" all test/node ;;
 race-proxy) at_once=1 with_race_server run -run '^Test(HTTP2Clients|Peers)_' full test/builtin test/proxies ;;
 seeds-consul) SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul all test/differential ;;
 seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -run TestOperatorActions all federation ;;
