@@ -10,7 +10,7 @@ if [ "$pins" != "$(cat $tools/pins 2>/dev/null)" ]; then
 	python3 -m venv --clear $tools &&
 		$tools/bin/pip install --quiet --disable-pip-version-check --only-binary :all: -r tools/docs/requirements.txt &&
 		npm install --prefix $tools --ignore-scripts --no-audit --no-fund --loglevel=error $mermaid >/dev/null ||
-		{ echo "make docs requires npm, and Python 3.11.5 or later with its venv module." >&2 && exit 1; }
+		{ echo "make docs requires npm, and Python 3.15 or later with its venv module." >&2 && exit 1; }
 	echo "$pins" >$tools/pins
 fi
 

@@ -21,7 +21,7 @@ class Mode(enum.Enum):
 class Node:
     size: int
     mode: Mode = Mode.FAST
-    children: "list[Node]" = field(default_factory=list)
+    children: list[Node] = field(default_factory=list)
 
 
 def decode(text, format="json", **options):

@@ -10,7 +10,7 @@ import threading
 import time
 import weakref
 from concurrent.futures import ThreadPoolExecutor
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from fake import entry, message
@@ -193,12 +193,12 @@ def test_the_value_is_dropped_while_it_is_denied(fake, watched):
 
 
 def test_a_version_expires_without_the_server(watched):
-    expires = datetime.now(timezone.utc) + timedelta(seconds=0.3)
+    expires = datetime.now(UTC) + timedelta(seconds=0.3)
     watched.stream.send(announcement(2))
     watched.reveal()(revealed(2, "two", expires=f"{expires:%Y-%m-%dT%H:%M:%S.%f}123Z"))
     while watched.password():
         pass
-    assert datetime.now(timezone.utc) >= expires
+    assert datetime.now(UTC) >= expires
     assert (watched.handle.get(), watched.error()) == (None, "not-found")
 
 

@@ -7,7 +7,7 @@ import contextlib
 import functools
 from collections import deque
 from collections.abc import AsyncIterator, Callable
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TYPE_CHECKING, cast
 
 from ._claim import Claim, LockOptions
 from ._lock_watch import Holder
@@ -16,20 +16,18 @@ from ._threads import in_thread, start_thread
 from .entries import WriteOptions
 from .keys import KeyValue
 from .lease import Lease
-from .lock import L, Leadership, Lock
+from .lock import Leadership, Lock
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-T = TypeVar("T")
+    from typing import Unpack
 
 
 class AsyncCoordination(BaseClient):
-    async def _run(self, call: Callable[[], T], undo: Callable[[T], object] | None = None) -> T:
+    async def _run[T](self, call: Callable[[], T], undo: Callable[[T], object] | None = None) -> T:
         self._session.callbacks.use_running_loop()
         return await in_thread(call, undo=undo)
 
-    async def _claim(
+    async def _claim[L: Lock](
         self, kind: type[L], name: str, options: LockOptions, timeout: float | None, *, wait: bool
     ) -> L | None:
         self._session.callbacks.use_running_loop()

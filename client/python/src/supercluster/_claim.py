@@ -7,7 +7,7 @@ import concurrent.futures
 import math
 import threading
 import time
-from typing import Any, Generic, TypedDict
+from typing import Any, TypedDict
 
 from ._background import Inherited
 from ._lock_watch import lock_path, temporary
@@ -24,7 +24,7 @@ from .errors import (
 )
 from .keys import encode
 from .lease import Lease, Leases
-from .lock import L
+from .lock import Lock
 
 # How long one call waits for the lock. It bounds the delay that a frozen server causes.
 _POLL = 5.0
@@ -42,7 +42,7 @@ class LockOptions(TypedDict, total=False):
     """At most 2,048 bytes that others see with the contender."""
 
 
-class Claim(Generic[L]):
+class Claim[L: Lock]:
     """One request for a lock. Its result is None if it does not wait, and others hold the lock."""
 
     def __init__(
@@ -136,7 +136,7 @@ class Claim(Generic[L]):
             try:
                 lock = self._contend(self._lease)
                 return lock
-            except (LostError, NotFoundError):
+            except LostError, NotFoundError:
                 if not self._wait:
                     raise
             finally:

@@ -34,7 +34,7 @@ def _as_json(value: Any) -> Any:
         return str(value)
     if isinstance(value, datetime.datetime) and value.utcoffset() is not None:
         with contextlib.suppress(OverflowError):  # datetime.min and max may have no UTC form.
-            utc = value.astimezone(datetime.timezone.utc)
+            utc = value.astimezone(datetime.UTC)
             return utc.isoformat(timespec="milliseconds").replace("+00:00", "Z")
     if isinstance(value, datetime.date):
         return value.isoformat()

@@ -15,7 +15,7 @@ from .lease import Lease
 from .lock import Leadership, Lock
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
+    from typing import Unpack
 
 
 class Coordination(BaseClient):

@@ -13,14 +13,11 @@ import os
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TypeVar
 
 from ._background import Inherited, Thread
 from ._transport import canceled
 from ._workers import Workers
 from .errors import SuperClusterError
-
-T = TypeVar("T")
 
 _THREADS = 32
 _workers = Workers(_THREADS)
@@ -40,7 +37,7 @@ def start_thread(name: str, run: Callable[[], object]) -> None:
     Thread(name, run).start()
 
 
-async def in_thread(
+async def in_thread[T](
     call: Callable[[], T], *, undo: Callable[[T], object] | None = None, finish: bool = False
 ) -> T:
     """Run ``call`` on another thread.

@@ -19,7 +19,7 @@ from .secret import Secret
 from .secret_handle import SecretHandle
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
+    from typing import Unpack
 
 T = TypeVar("T")
 

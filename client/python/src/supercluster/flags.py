@@ -6,7 +6,7 @@ import copy
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal
 
 from ._conditions import Context
 from ._decode import Decoder
@@ -16,15 +16,13 @@ from ._target import Target
 from ._views import MISSING, PrefixView, Problems, View
 from .handle import Handle, Status
 
-T = TypeVar("T")
-
 _NO_CONTEXT: Context = {}
 
 decode_definition = Decoder(decode=Definition)
 
 
 @dataclass(frozen=True, slots=True)
-class Evaluation(Generic[T]):
+class Evaluation[T]:
     """The value of a flag for one context, and how it was chosen."""
 
     value: T
@@ -50,7 +48,7 @@ def _as_type_of(fallback: Any, value: Any, flag_type: str) -> Any:
     return value
 
 
-def _evaluate(flag: Definition | None, fallback: T, context: Context | None) -> Evaluation[T]:
+def _evaluate[T](flag: Definition | None, fallback: T, context: Context | None) -> Evaluation[T]:
     if flag is None:
         return Evaluation(fallback, None, "ERROR", error_code="FLAG_NOT_FOUND")
     outcome = flag.evaluate(context or _NO_CONTEXT)
@@ -97,7 +95,7 @@ class Flags:
     def __init__(self, definitions: Handle[Mapping[str, Definition]]) -> None:
         self._all = definitions
 
-    def get(self, name: str, fallback: T, context: Context | None = None) -> T:
+    def get[T](self, name: str, fallback: T, context: Context | None = None) -> T:
         """Return the value of a flag for a context, such as ``{"targetingKey": user_id}``."""
         flag = self._all.value.get(name)
         if flag is None:
@@ -105,7 +103,7 @@ class Flags:
         value = _as_type_of(fallback, flag.evaluate(context or _NO_CONTEXT).value, flag.type)
         return fallback if value is MISSING else value
 
-    def details(self, name: str, fallback: T, context: Context | None = None) -> Evaluation[T]:
+    def details[T](self, name: str, fallback: T, context: Context | None = None) -> Evaluation[T]:
         """Return the value of a flag with its variant and the reason."""
         return _evaluate(self._all.value.get(name), fallback, context)
 
@@ -113,7 +111,7 @@ class Flags:
         """Return the names of the flags for which the region serves a temporary override."""
         return self._all.overrides()
 
-    def watch(self, name: str, fallback: T, context: Context | None = None) -> Handle[T]:
+    def watch[T](self, name: str, fallback: T, context: Context | None = None) -> Handle[T]:
         """Return a handle for one flag and context, which is evaluated only when it changes."""
         owner = self._all._owner
         view = _FlagView(name, fallback, context)

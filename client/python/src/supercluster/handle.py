@@ -37,7 +37,8 @@ class Status:
     """Why the value may be outdated."""
 
 
-class Handle(Generic[T_co]):
+# With a type parameter, the attribute `value` would make the class invariant.
+class Handle(Generic[T_co]):  # noqa: UP046
     """A value that a client keeps current. Any thread or task can use a handle.
 
     A handle stays open until it is closed, or until it has no callbacks and is no longer

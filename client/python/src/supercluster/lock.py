@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Self
 
 from ._lock_watch import LockWatch
 from ._threads import in_thread, start_thread
@@ -11,8 +11,6 @@ from .entries import Fence
 from .errors import ConflictError, LostError, SuperClusterError, TooLargeError
 from .keys import Keys, to_bytes
 from .lease import Lease
-
-L = TypeVar("L", bound="Lock")
 
 MAX_VALUE = 2048
 
@@ -75,13 +73,13 @@ class Lock:
         """Like ``release``, but without blocking the event loop."""
         await self.lease.arevoke(timeout=timeout)
 
-    def __enter__(self: L) -> L:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_exception: object) -> None:
         self.release()
 
-    async def __aenter__(self: L) -> L:
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_exception: object) -> None:

@@ -6,7 +6,6 @@ import base64
 import builtins
 import contextlib
 import http.client
-import re
 from datetime import datetime
 from typing import Any, NoReturn
 from urllib.parse import urlencode
@@ -105,12 +104,6 @@ class Secret:
         return self._fields[name]
 
 
-def _timestamp(text: str) -> datetime:
-    # Before Python 3.11, fromisoformat accepts neither "Z" nor nanoseconds.
-    text = re.sub(r"\.\d+", lambda fraction: fraction[0].ljust(7, "0")[:7], text)
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))
-
-
 def _parse(name: str, body: dict[str, Any]) -> Secret:
     value, version = body.get("value") or {}, body["version"]
     fields = dict(value.get("fields") or {})
@@ -118,7 +111,7 @@ def _parse(name: str, body: dict[str, Any]) -> Secret:
         raise TypeError("a field is not a string")
     for key, data in (value.get("binary_fields") or {}).items():
         fields[key] = base64.b64decode(data, validate=True)
-    expires = _timestamp(version["expires"]) if version.get("expires") else None
+    expires = datetime.fromisoformat(version["expires"]) if version.get("expires") else None
     secret = Secret(name, int(version["version"]), fields, expires)
     secret._revision = int((body.get("header") or {}).get("revision", 0))
     return secret
