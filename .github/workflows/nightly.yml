@@ -41,7 +41,11 @@ jobs:
           cache: false # the build runs as root and has its own cache directory
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
+      - run: rustup toolchain install 1.100 --profile minimal -c rustfmt -c clippy && rustup default 1.100
       - uses: mamba-org/setup-micromamba@v2 # for MinIO, Vault, kube-apiserver, etcdctl and Traefik
         with:
           init-shell: none

@@ -46,14 +46,10 @@ test("close ends the process while it is reconnecting", async (t) => {
   assert.deepEqual(await script(t, source).exited, printed("1\n"));
 });
 
-test(
-  "require loads the package",
-  { skip: !process.features.require_module && "SKIP: requires Node.js 20.19" },
-  async (t) => {
-    const server = await fake(t, { a: 1 });
-    const source = `require("supercluster/openfeature");
+test("require loads the package", async (t) => {
+  const server = await fake(t, { a: 1 });
+  const source = `require("supercluster/openfeature");
     new (require("supercluster").Client)("${server.url}").watch("a").then((a) => console.log(a.get()));`;
-    const { code, stdout } = await script(t, source, "commonjs").exited;
-    assert.deepEqual([code, stdout], [0, "1\n"]);
-  },
-);
+  const { code, stdout } = await script(t, source, "commonjs").exited;
+  assert.deepEqual([code, stdout], [0, "1\n"]);
+});
