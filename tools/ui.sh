@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../ui"
 
 if ! command -v npm >/dev/null; then
-	echo "The web UI is built and tested with Node.js 20.19 or later. Install it from https://nodejs.org." >&2
+	echo "The web UI is built and tested with Node.js 26 or later. Install it from https://nodejs.org." >&2
 	exit 1
 fi
 [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --no-audit --no-fund --loglevel=error

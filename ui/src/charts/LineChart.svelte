@@ -45,7 +45,7 @@
     <strong>{title}</strong>
     {#each series as { label, color, dashed, values } (label)}
       <span class="nowrap">
-        <i class:dashed style:color></i> <span class="muted">{label}</span>
+        <i class={{ dashed }} style:color></i> <span class="muted">{label}</span>
         {text(values[shown])}
       </span>
     {/each}
@@ -69,10 +69,10 @@
       {/if}
     {/each}
     {#each series.toReversed() as { label, color, dashed, values } (label)}
-      <path d={linePath(values, (i) => x(times[i]), y)} class:dashed style:stroke={color} />
+      <path d={linePath(values, (i) => x(times[i]), y)} class={{ dashed }} style:stroke={color} />
     {/each}
     {#if pointed !== undefined}
-      {@const at = x(times[shown])}
+      {const at = $derived(x(times[shown]))}
       <line class="cursor" x1={at} x2={at} y1={top} y2={bottom} />
       <text x={Math.min(at, width - 28)} y={height - 4} text-anchor="middle">{clock(times[shown])}</text>
     {/if}

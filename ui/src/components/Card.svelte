@@ -24,7 +24,7 @@
       {#if actions}<div class="row">{@render actions()}</div>{/if}
     </header>
   {/if}
-  <div class:padded={!flush} class:flush>{@render children()}</div>
+  <div class={{ padded: !flush, flush }}>{@render children()}</div>
 </section>
 
 <style>

@@ -10,7 +10,7 @@
 </script>
 
 {#if limit}
-  {@const all = [...limit.prefixes.map((prefix) => `${prefix}*`), ...limit.names]}
+  {const all = $derived([...limit.prefixes.map((prefix) => `${prefix}*`), ...limit.names])}
   <p class="note">
     Your roles limit this list to <Name
       value={all.slice(0, shown).join(", ") + (all.length > shown ? " and others" : "")}

@@ -26,8 +26,8 @@
       <thead>
         <tr>
           {#each columns as column (column)}
-            <th scope="col" class:number={column.startsWith(">")}>
-              <span class:visually-hidden={column === "Actions"}>{column.replace(/^>/, "")}</span>
+            <th scope="col" class={{ number: column.startsWith(">") }}>
+              <span class={{ "visually-hidden": column === "Actions" }}>{column.replace(/^>/, "")}</span>
             </th>
           {/each}
         </tr>

@@ -129,7 +129,7 @@
 
 {#snippet saveForm()}
   {#if saving}
-    {@const { before, after } = saving}
+    {const { before, after } = $derived(saving)}
     {#if before}<Diff {before} {after} label="Your changes" compact />{/if}
     {@render messageField()}
     {#if fileFor(after)}

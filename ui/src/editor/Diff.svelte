@@ -47,7 +47,7 @@
   </p>
   {#if result.added || result.removed}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard must be able to scroll it) -->
-    <div class="lines mono" class:compact role="group" aria-label={label} tabindex="0" dir="ltr">
+    <div class={["lines mono", { compact }]} role="group" aria-label={label} tabindex="0" dir="ltr">
       {#each result.rows.slice(0, limit) as row, i (i)}
         <div class={row.type}>
           <span class="position" aria-hidden="true">{row.before || ""}</span>

@@ -25,13 +25,13 @@
 
 <svelte:window onkeydown={(event) => event.key === "Escape" && (open = false)} />
 
-<nav id="navigation" aria-label="Main" class:open>
+<nav id="navigation" aria-label="Main" class={{ open }}>
   <a class="brand" href={href([])} onclick={() => (open = false)}>
     <img src={logo} alt="" width="26" height="26" /> SuperCluster
   </a>
   <ul>
     {#each shown as page, i (page.path)}
-      <li class:divided={page.order >= 100 && shown[i - 1]?.order < 100}>
+      <li class={{ divided: page.order >= 100 && shown[i - 1]?.order < 100 }}>
         <a
           href={href([page.path])}
           aria-current={page.path === route.page ? "page" : undefined}

@@ -64,7 +64,7 @@
         {/each}
         <Table label="Audit entries" columns={["Time", "Who", "What", "Where", "Outcome"]} rows={entries} key={entryId}>
           {#snippet cells(entry)}
-            {@const outcome = outcomeOf(entry)}
+            {const outcome = $derived(outcomeOf(entry))}
             <td class="nowrap">
               <a href={withParams({ entry: entryId(entry) })}>
                 <time datetime={entry.time}>{localTime(entry.time)}</time>

@@ -73,8 +73,8 @@
   <Load query={found}>
     {#snippet children(entry)}
       {#if entry}
-        {@const outcome = outcomeOf(entry)}
-        {@const changes = history(entry)}
+        {const outcome = $derived(outcomeOf(entry))}
+        {const changes = $derived(history(entry))}
         <div class="stack">
           <dl class="facts">
             <dt>Outcome</dt>

@@ -111,9 +111,7 @@
     </form>
     {#if answer.data}
       <div
-        class="note"
-        class:good={answer.data.allowed}
-        class:warning={!answer.data.allowed}
+        class={["note", { good: answer.data.allowed, warning: !answer.data.allowed }]}
         role="status"
         aria-label="Decision"
       >

@@ -62,7 +62,7 @@
           key={(_, index) => index}
         >
           {#snippet cells(grant)}
-            {@const description = builtInRoles.find(({ name }) => name === grant.role)?.description}
+            {const description = $derived(builtInRoles.find(({ name }) => name === grant.role)?.description)}
             <td>
               <strong><Name value={grant.role} /></strong>
               {#if description}<p class="muted">{description}</p>{/if}

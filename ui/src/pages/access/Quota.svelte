@@ -102,15 +102,15 @@
       {#snippet children(response)}
         <Table label="Quota" columns={["Resource", ">Used", ">Limit"]} rows={limits} key={({ id }) => id}>
           {#snippet cells({ id, title })}
-            {@const usage = response.quota?.[id]}
-            {@const limited = usage && Number(usage.limit) > 0}
+            {const usage = $derived(response.quota?.[id])}
+            {const limited = $derived(Number(usage?.limit) > 0 ? usage : undefined)}
             <td>
               {title}
               {#if usage?.per_node}<small class="muted">per node</small>{/if}
-              {#if limited}{@render meter(share(usage))}{/if}
+              {#if limited}{@render meter(share(limited))}{/if}
             </td>
             <td class="number">{amount(id, usage?.used ?? "0")}</td>
-            <td class="number" class:muted={!limited}>{limited ? amount(id, usage.limit) : "No limit"}</td>
+            <td class={["number", { muted: !limited }]}>{limited ? amount(id, limited.limit) : "No limit"}</td>
           {/snippet}
         </Table>
       {/snippet}

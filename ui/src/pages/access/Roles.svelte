@@ -22,7 +22,7 @@
 
 {#snippet create(kind: string)}
   {#each tenantsFor("create", kind) as tenant (tenant)}
-    {@const regionWide = tenant === wholeRegion}
+    {const regionWide = $derived(tenant === wholeRegion)}
     <a class="button" href={href(["resources", kind], { new: true, "region-wide": regionWide })}>
       Create {regionWide ? "region-wide" : ""}
       {kind}

@@ -90,7 +90,7 @@
   key={(row) => row.accessor}
 >
   {#snippet cells(row)}
-    {@const where = { tenant: row.tenant }}
+    {const where = $derived({ tenant: row.tenant })}
     <td class="title">
       <strong><Name value={row.name} /></strong>
       {#if isOwn(row)}<Badge tone="info">yours</Badge>{/if}

@@ -69,7 +69,7 @@
 >
   {#snippet actions()}
     {#if !creating && maySome("create", "config")}
-      <a class="button" class:primary={!editing} href={href(["config"], { new: true })}>New entry</a>
+      <a class={["button", { primary: !editing }]} href={href(["config"], { new: true })}>New entry</a>
     {/if}
   {/snippet}
 
@@ -86,7 +86,7 @@
       </Empty>
     </Card>
   {:else}
-    <div class="columns" class:editing>
+    <div class={["columns", { editing }]}>
       <nav aria-label="Config entries">
         <Card flush>
           <div class="search">

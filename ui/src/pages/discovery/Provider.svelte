@@ -43,7 +43,7 @@
       </button>
     {/if}
     {#if may("get", "discovery", provider.name)}
-      {@const verb = mayWrite ? "Edit" : "View"}
+      {const verb = $derived(mayWrite ? "Edit" : "View")}
       <a
         class="button small"
         aria-label="{verb} {provider.name}"

@@ -9,6 +9,6 @@
 </script>
 
 {#if inForce(drain) && may("admin", "region", drain.region)}
-  {#if drain.state === "paused"}<button class:small onclick={() => order("drain", drain)}>Continue</button>{/if}
-  <button class:small onclick={() => order("undrain", drain)}>End drain</button>
+  {#if drain.state === "paused"}<button class={{ small }} onclick={() => order("drain", drain)}>Continue</button>{/if}
+  <button class={{ small }} onclick={() => order("undrain", drain)}>End drain</button>
 {/if}

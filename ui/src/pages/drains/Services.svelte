@@ -38,7 +38,7 @@
 {#each report.warnings as text, i (i)}<p class="note warning"><Message {text} /></p>{/each}
 <Table label="Services of the drain" {columns} {rows} key={(_, index) => index}>
   {#snippet cells(row)}
-    {@const { tenant, namespace, name } = row}
+    {const { tenant, namespace, name } = $derived(row)}
     <td>
       {#if preview}<Name value={name} />{:else}
         <a href={href(["services", name], { tenant, namespace })}><Name value={name} /></a>
@@ -59,7 +59,7 @@
     {/if}
     {@render shares(row, "after")}
     {#if preview}
-      {@const { tone, text } = fitOf(row)}
+      {const { tone, text } = $derived(fitOf(row))}
       <td><Badge {tone}>{text}</Badge></td>
     {:else if measured}
       <td class="number">{change(row, ({ errors, responses }) => percent((100 * errors) / responses))}</td>

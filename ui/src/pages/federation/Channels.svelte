@@ -41,7 +41,7 @@
         {key}
       >
         {#snippet cells(row)}
-          {@const [state, tone] = stateOf(row)}
+          {const [state, tone] = $derived(stateOf(row))}
           <td><strong><Name value={row.region} /></strong></td>
           <td>{row.channel?.class}</td>
           <td><Name value={row.channel?.name ?? ""} /></td>

@@ -22,7 +22,7 @@
       See docs/operations/runbook-federation.md.
     </p>
     {#if status.recovery}
-      {@const { restored, unrecovered, awaited } = status.recovery}
+      {const { restored, unrecovered, awaited } = $derived(status.recovery)}
       <p>
         {count(Number(restored), "record")} recovered, {unrecovered} not recovered.
         {#if awaited.length}Waiting for <Name value={awaited.join(", ")} />.{/if}

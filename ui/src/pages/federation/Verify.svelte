@@ -44,8 +44,8 @@
     <Command text="supercluster federation verify" />
     {#if error}<ErrorNote {error} />{/if}
     {#if outcome}
-      {@const failed = outcome.results.filter(({ equal }) => !equal).length}
-      <p class="note" class:good={outcome.equal} class:bad={!outcome.equal}>
+      {const failed = $derived(outcome.results.filter(({ equal }) => !equal).length)}
+      <p class={["note", { good: outcome.equal, bad: !outcome.equal }]}>
         <strong role="status">
           {outcome.equal
             ? `Every copy matches its source (${count(outcome.results.length, "channel")}).`

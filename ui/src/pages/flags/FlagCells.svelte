@@ -52,7 +52,7 @@
   {#if flag.rules.length}
     <div class="control">
       <Switch label="Rules of {flag.name}" on={!flag.disabled} disabled={readOnly} onclick={() => toggleRules(flag)} />
-      <ul class:muted={flag.disabled}>
+      <ul class={{ muted: flag.disabled }}>
         {#if flag.disabled}<li>Disabled</li>{/if}
         {#each flag.rules.slice(0, shownRules) as rule, index (index)}<li><Name value={describe(rule)} /></li>{/each}
         {#if flag.rules.length > shownRules}<li class="muted">and {flag.rules.length - shownRules} more</li>{/if}

@@ -81,7 +81,7 @@
           {#snippet cells(flag)}
             <FlagCells {flag} />
             {#if context}
-              {@const result = results.data?.get(flag.name)}
+              {const result = $derived(results.data?.get(flag.name))}
               <td>
                 {#if result}<Name value={result.error || result.variant} />
                   <Badge>{result.rule || result.reason}</Badge>{/if}

@@ -56,7 +56,7 @@
         key={pathOf}
       >
         {#snippet cells(row)}
-          {@const { tenant, namespace, prefix, home, last, pending } = row}
+          {const { tenant, namespace, prefix, home, last, pending } = $derived(row)}
           <td><Name value="{tenant}/{namespace}" /></td>
           <td>
             {#if prefix}<code><Name value={prefix} /></code>{:else}<span class="muted nowrap">
@@ -69,7 +69,7 @@
                 link cut
               </Badge>{/if}
             {#if pending}
-              {@const stalled = pending.state === "stalled"}
+              {const stalled = $derived(pending.state === "stalled")}
               <div>
                 <Badge tone={stalled ? "bad" : "warning"}>{stalled ? "Stalled move" : "Moving"} to {pending.to}</Badge>
                 <small class="muted">started <Time value={pending.time} /></small>

@@ -57,7 +57,7 @@
               {#if field === "backup"}
                 {one.backup_age ? duration(one.backup_age) : one.error || one.backup_error ? "Unknown" : "No backup"}
               {:else if one[field]?.names.length}
-                {@const { count, names } = one[field]}
+                {const { count, names } = $derived(one[field])}
                 <details>
                   <summary>{number(count)}</summary>
                   {#each names as name, i (i)}<div><Name value={name} /></div>{/each}

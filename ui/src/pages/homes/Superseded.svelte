@@ -70,8 +70,8 @@
 {#snippet names()}
   <Load query={affected}>
     {#snippet children({ rows, total })}
-      {@const shown = rows.slice(0, step)}
-      {@const others = new Set(rows.map(({ region }) => region).filter((region) => !isLocal(region)))}
+      {const shown = $derived(rows.slice(0, step))}
+      {const others = $derived(new Set(rows.map(({ region }) => region).filter((region) => !isLocal(region))))}
       <ul aria-label="Matching changes">
         {#each shown as { kind, name, region }, i (i)}<li>
             <Name value={name} /> <span class="muted">({noun(kind)}, from {region})</span>
@@ -106,7 +106,7 @@
         <Card title={visible(row.name)} description={row.kind.title}>
           {#snippet actions()}
             {#if mayRestore(row)}
-              {@const label = row.deleted ? "Restore deletion" : "Restore"}
+              {const label = $derived(row.deleted ? "Restore deletion" : "Restore")}
               <button class="small" aria-label="{label}: {row.name}" onclick={() => askRestore(row)}>{label}</button>
             {/if}
             {#if mayDiscard(row.name)}

@@ -26,7 +26,7 @@
 <Load query={stored}>
   {#snippet children(kv)}
     {#if kv}
-      {@const key = fromBase64(kv.key)}
+      {const key = $derived(fromBase64(kv.key))}
       <Card title={label(key)}>
         {#snippet actions()}
           {#if mayUse("put", key)}<WriteButton {kv} />{/if}

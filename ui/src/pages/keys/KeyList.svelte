@@ -81,7 +81,7 @@
         key={(kv) => kv.key}
       >
         {#snippet cells(kv)}
-          {@const key = fromBase64(kv.key)}
+          {const key = $derived(fromBase64(kv.key))}
           <td class="key"><a class="mono" href={keyHref(key)}><Name value={label(key)} /></a></td>
           <td class="number">{kv.version}</td>
           <td class="number">{kv.create_revision}</td>

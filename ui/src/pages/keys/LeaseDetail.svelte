@@ -58,7 +58,7 @@
               key={(key) => key}
             >
               {#snippet cells(base64)}
-                {@const key = fromBase64(base64)}
+                {const key = $derived(fromBase64(base64))}
                 <td><a class="mono" href={keyHref(key)}><Name value={label(key)} /></a></td>
               {/snippet}
               {#snippet empty()}<Empty title="This lease has no keys" />{/snippet}

@@ -61,7 +61,7 @@
 <Load query={locks}>
   {#snippet children(page)}
     {#each page.locks as lock, index (index)}
-      {@const name = label(fromText(lock.name))}
+      {const name = $derived(label(fromText(lock.name)))}
       <Card title={name} description={summary(lock)} flush>
         <Table
           label="Queue of {name}"

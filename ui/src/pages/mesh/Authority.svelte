@@ -47,7 +47,7 @@
         key={(_, index) => index}
       >
         {#snippet cells(authority)}
-          {@const stage = enumText(authority.state, "AUTHORITY_STATE_")}
+          {const stage = $derived(enumText(authority.state, "AUTHORITY_STATE_"))}
           <td class="mono"><Name value={authority.id} /></td>
           <td><Badge tone={stage === "active" ? "good" : "neutral"}>{stage}</Badge></td>
           <td><Time value={authority.since} /></td>

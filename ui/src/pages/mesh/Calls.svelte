@@ -86,7 +86,7 @@
           <td class="number">{rate(edge.rate)}</td>
           <td class="number">
             {#if edge.responses}
-              {@const share = edge.responses.error_percent}
+              {const share = $derived(edge.responses.error_percent)}
               {#if errorTone(share)}<Badge tone={errorTone(share)}>{percent(share)}</Badge>{:else}{percent(share)}{/if}
             {:else if errorsUnknown(edge)}<Badge>unknown</Badge>{:else}–{/if}
           </td>

@@ -44,10 +44,10 @@
       <button class="primary">Check</button>
     </form>
     {#if answer.data}
-      {@const { allowed, audited, unreachable, reason, warnings } = answer.data}
-      {@const good = allowed && !unreachable}
-      {@const verdict = allowed ? (audited ? "Allowed and audited" : "Allowed") : "Denied"}
-      <div class="note" class:good class:warning={!good} role="status" aria-label="Decision">
+      {const { allowed, audited, unreachable, reason, warnings } = $derived(answer.data)}
+      {const good = $derived(allowed && !unreachable)}
+      {const verdict = $derived(allowed ? (audited ? "Allowed and audited" : "Allowed") : "Denied")}
+      <div class={["note", { good, warning: !good }]} role="status" aria-label="Decision">
         <p><strong>{unreachable ? "Unreachable" : verdict}</strong></p>
         {#each [reason, ...warnings] as text, index (index)}<p><Message {text} /></p>{/each}
       </div>

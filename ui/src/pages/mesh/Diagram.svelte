@@ -22,7 +22,7 @@
 </script>
 
 {#snippet service(name: string, x: number, y: number)}
-  <g transform="translate({x},{y})" class:selected={name === selected} class:plain={name === anonymous}>
+  <g transform="translate({x},{y})" class={{ selected: name === selected, plain: name === anonymous }}>
     <title>{name}</title>
     <rect width={box.width} height={box.height} rx="7" />
     <text x={box.width / 2} y={box.height / 2}>{shorten(name)}</text>
@@ -47,11 +47,10 @@
       </marker>
     {/each}
     {#each drawing.lines as { link, path, reversed } (`${link.from} ${link.to}`)}
-      {@const arrow = `url(#${id}-${toneOf(link)})`}
+      {const arrow = $derived(`url(#${id}-${toneOf(link)})`)}
       <path
         d={path}
-        class={toneOf(link)}
-        class:plain={!link.encrypted}
+        class={[toneOf(link), { plain: !link.encrypted }]}
         stroke-width={1.25 + 1.75 * Math.sqrt(link.rate / busiest)}
         marker-start={reversed ? arrow : undefined}
         marker-end={reversed ? undefined : arrow}

@@ -55,7 +55,7 @@
         key={({ name }) => name}
       >
         {#snippet cells(intention)}
-          {@const action = enumText(intention.action, "INTENTION_ACTION_")}
+          {const action = $derived(enumText(intention.action, "INTENTION_ACTION_"))}
           <td>
             <a href={href(["resources", "intention", intention.name])}><Name value={intention.name} /></a>
             {#if intention.description}<p class="muted"><Name value={intention.description} /></p>{/if}

@@ -42,7 +42,7 @@
         key={({ name }) => name}
       >
         {#snippet cells(intention)}
-          {@const { name, source, destination } = intention}
+          {const { name, source, destination } = $derived(intention)}
           <td><Name value={source} /></td>
           <td><Name value={destination} /></td>
           <td class="actions">

@@ -47,9 +47,9 @@
         key={({ name }) => name}
       >
         {#snippet cells(row)}
-          {@const schedule = stored.data?.find(
-            ({ backup_schedule }) => backup_schedule?.name === row.name,
-          )?.backup_schedule}
+          {const schedule = $derived(
+            stored.data?.find(({ backup_schedule }) => backup_schedule?.name === row.name)?.backup_schedule,
+          )}
           <td><strong><Name value={row.name} /></strong></td>
           <td class="state">
             <Badge tone={tones[row.state]}>{row.state}</Badge>

@@ -37,7 +37,7 @@
         key={({ name }) => name}
       >
         {#snippet cells({ name, names, expires = "", acme, status, origin })}
-          {@const onSchedule = !status?.last_error && Date.parse(status?.renew_at ?? "") > Date.now()}
+          {const onSchedule = $derived(!status?.last_error && Date.parse(status?.renew_at ?? "") > Date.now())}
           <td><a href={href(["resources", kind, name])}><Name value={name} /></a></td>
           <td><Name value={(expires ? names : (acme?.hosts ?? [])).join(", ")} /></td>
           {#if expires}

@@ -49,7 +49,7 @@
     {#snippet children({ members })}
       <MemberTable {members}>
         {#snippet actions(member)}
-          {@const name = member.node?.name ?? ""}
+          {const name = $derived(member.node?.name ?? "")}
           {#if mayChange && (member.role === "standby" || member.role === "replica") && member.alive}
             <button class="small" aria-label="Promote {name}" onclick={() => promote(name)}>Promote</button>
           {/if}

@@ -20,9 +20,13 @@
 <Card title="Node certificates" description="A node loads renewed TLS files without a restart." flush>
   <Load query={doctor}>
     {#snippet children({ members })}
-      {@const rows = members
-        .flatMap(({ member, certificates }) => certificates.map((one) => ({ ...one, node: member?.node?.name ?? "" })))
-        .sort((a, b) => (a.not_after ?? "").localeCompare(b.not_after ?? ""))}
+      {const rows = $derived(
+        members
+          .flatMap(({ member, certificates }) =>
+            certificates.map((one) => ({ ...one, node: member?.node?.name ?? "" })),
+          )
+          .sort((a, b) => (a.not_after ?? "").localeCompare(b.not_after ?? "")),
+      )}
       {#each members.filter(({ error }) => error) as { member, error }, i (i)}
         <p class="note warning">
           The certificates of <Name value={member?.node?.name ?? ""} /> are unknown: <Name value={error} />.

@@ -35,15 +35,16 @@
     </Stat>
   {/if}
   {#if may("list", "proxy")}
-    {@const listed = proxies.data?.proxies ?? []}
-    {@const more = !!proxies.data?.next_page_token}
-    {@const total =
+    {const listed = $derived(proxies.data?.proxies ?? [])}
+    {const more = $derived(!!proxies.data?.next_page_token)}
+    {const total = $derived(
       more && members
         ? number(sum(members.map(({ member }) => member?.proxies ?? 0)))
-        : number(listed.length) + (more ? "+" : "")}
-    {@const rejecting = listed.filter(({ types }) =>
-      types.some(({ nack, held_back }) => nack || held_back.length),
-    ).length}
+        : number(listed.length) + (more ? "+" : ""),
+    )}
+    {const rejecting = $derived(
+      listed.filter(({ types }) => types.some(({ nack, held_back }) => nack || held_back.length)).length,
+    )}
     <Stat label="Proxies" value={proxies.data ? total : "–"} href={href(["proxies"])}>
       {#if rejecting}
         <Badge tone="bad">{number(rejecting)}{more ? "+" : ""} behind</Badge>
@@ -57,8 +58,8 @@
     </Stat>
   {/if}
   {#if may("list", "cluster") && may("get", "cluster")}
-    {@const dead = members?.filter(({ member }) => !member?.alive).length}
-    {@const leader = members?.find(({ member }) => member?.leader)?.member?.node?.name}
+    {const dead = $derived(members?.filter(({ member }) => !member?.alive).length)}
+    {const leader = $derived(members?.find(({ member }) => member?.leader)?.member?.node?.name)}
     <Stat label="Members" value={members?.length ?? "–"} href={href(["operations"])}>
       {#if dead}<Badge tone="bad">{dead} down</Badge>{/if}
       {#if leader}
@@ -69,8 +70,8 @@
     </Stat>
   {/if}
   {#if may("get", "federation")}
-    {@const troubled = topology?.links.filter(({ state }) => state !== "up") ?? []}
-    {@const cut = troubled.filter(({ state }) => state === "cut").length}
+    {const troubled = $derived(topology?.links.filter(({ state }) => state !== "up") ?? [])}
+    {const cut = $derived(troubled.filter(({ state }) => state === "cut").length)}
     <Stat label="Regions" value={topology?.regions.length ?? "–"} href={href(["federation"])}>
       {#if cut}
         <Badge tone="bad">{cut} {cut === 1 ? "link" : "links"} cut</Badge>

@@ -61,11 +61,13 @@
         </g>
       {/each}
       {#each layout.regions as { region, x, y } (region.id)}
-        {@const room = traffic?.capacities.find((one) => one.region === region.name)}
+        {const room = $derived(traffic?.capacities.find((one) => one.region === region.name))}
         <g
-          class="region {stale(region) ? 'bad' : linkTones[region.state]}"
-          class:self={region.self}
-          class:troubled={region.state !== "up" || stale(region)}
+          class={[
+            "region",
+            stale(region) ? "bad" : linkTones[region.state],
+            { self: region.self, troubled: region.state !== "up" || stale(region) },
+          ]}
           transform="translate({x - cardWidth / 2} {y - cardHeight / 2})"
         >
           <title>{region.name}{room ? `: ${rate(room.remaining)} of its capacity left` : ""}</title>
@@ -78,8 +80,8 @@
           {/if}
         </g>
         {#if region.member}
-          {@const text = votersText(region.member)}
-          {@const half = Math.min(8 + text.length * 2.7, cardWidth / 2)}
+          {const text = $derived(votersText(region.member))}
+          {const half = $derived(Math.min(8 + text.length * 2.7, cardWidth / 2))}
           <g class="voters {complete(region.member) ? 'good' : 'bad'}" transform="translate({x} {y - cardHeight / 2})">
             <rect x={-half} y="-10" width={2 * half} height="16" rx="8" />
             <text y="1.5">{text}</text>

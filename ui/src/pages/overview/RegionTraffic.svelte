@@ -39,7 +39,7 @@
     key={(name) => name}
   >
     {#snippet cells(name)}
-      {@const capacity = traffic.capacities.find(({ region }) => region === name)}
+      {const capacity = $derived(traffic.capacities.find(({ region }) => region === name))}
       <td><Name value={name} /></td>
       <td class="number">{rate(served(name))}</td>
       <td><Name value={sent(name) || "–"} /></td>

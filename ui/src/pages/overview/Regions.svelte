@@ -31,7 +31,7 @@
   {/snippet}
   <Load query={regions}>
     {#snippet children(topology)}
-      {@const cut = topology.links.filter(({ state }) => state === "cut")}
+      {const cut = $derived(topology.links.filter(({ state }) => state === "cut"))}
       {#if asTable}
         <Table
           label="Links"

@@ -51,7 +51,7 @@
           key={({ name }) => name}
         >
           {#snippet cells(row)}
-            {@const critical = row.health === "SERVICE_HEALTH_CRITICAL"}
+            {const critical = $derived(row.health === "SERVICE_HEALTH_CRITICAL")}
             <td><a href={href(["services", row.name])}><Name value={serviceTitle(row.name)} /></a></td>
             <td><Badge tone={critical ? "bad" : "warning"}>{critical ? "critical" : "warning"}</Badge></td>
             <td class="number">{row.passing} of {row.instances}</td>

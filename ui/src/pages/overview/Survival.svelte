@@ -16,7 +16,7 @@
   );
 </script>
 
-<p class="note" class:bad={!group.available} class:warning={group.available && !group.survives_loss}>
+<p class={["note", { bad: !group.available, warning: group.available && !group.survives_loss }]}>
   {#if !group.available}
     <strong>This region cannot write to the surviving namespaces.</strong>
     <Message text={group.replica_error || "No majority of the voters responds."} />

@@ -88,7 +88,7 @@
         key={(s) => `${s.kind}/${s.name}`}
       >
         {#snippet cells(status)}
-          {@const { kind, name, clients, applied, rejections } = status}
+          {const { kind, name, clients, applied, rejections } = $derived(status)}
           <td><a href={href(["resources", kind, name])}><Name value={name} /></a></td>
           <td>{kind}</td>
           <td><Badge tone={tones[stateOf(status)]}>{stateOf(status)}</Badge></td>

@@ -91,7 +91,7 @@
       {#snippet children(planned)}
         <StaleNote copies={planned.endpoints.map(({ endpoint }) => endpoint?.source)} />
         {#if mayGet === false || stored.data || stored.error}
-          {@const own = planOfProxy(proxy, planned, stored.data?.instances ?? [])}
+          {const own = $derived(planOfProxy(proxy, planned, stored.data?.instances ?? []))}
           <Regions plan={own ?? planned} note={own && estimate} />
         {/if}
       {/snippet}

@@ -43,7 +43,7 @@
 <Page title={id} trail={[{ title: "Proxies", href: href(["proxies"]) }]}>
   <Load query={connections}>
     {#snippet children(all)}
-      {@const here = all.filter(inScope)}
+      {const here = $derived(all.filter(inScope))}
       {#if here.length > 1}
         <p class="note info">
           {here.length} connections use this ID. {tab === "status"
@@ -61,7 +61,7 @@
       {:else}
         <Card flush>
           {#if all.length}
-            {@const { tenant, namespace } = all[0]}
+            {const { tenant, namespace } = $derived(all[0])}
             <Empty title="This proxy is in another namespace">
               Open it in <a href={proxyHref(id, { tenant, namespace })}>{tenant}/{namespace}</a>.
             </Empty>

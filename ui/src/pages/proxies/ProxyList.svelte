@@ -72,8 +72,8 @@ envoy -c envoy.yaml`;
       key={(_, i) => i}
     >
       {#snippet cells(proxy)}
-        {@const { id, tenant, namespace, status, warnings } = proxy}
-        {@const perSecond = rates.data?.get(`${tenant}/${namespace}/${id}`)}
+        {const { id, tenant, namespace, status, warnings } = $derived(proxy)}
+        {const perSecond = $derived(rates.data?.get(`${tenant}/${namespace}/${id}`))}
         <td><a href={proxyHref(id, { tenant, namespace })}><Name value={id} /></a></td>
         <td class="nowrap">
           <Badge tone={tones[status]}>{status}</Badge>

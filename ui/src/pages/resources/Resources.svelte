@@ -18,8 +18,8 @@
 </script>
 
 {#if kind && (name || route.has("new"))}
-  {@const all = targetOf(kind)}
-  {@const title = all.tenant === "*" ? `Region-wide ${kind.plural}` : pluralTitle(kind)}
+  {const all = $derived(targetOf(kind))}
+  {const title = $derived(all.tenant === "*" ? `Region-wide ${kind.plural}` : pluralTitle(kind))}
   <Page title={name || `New ${noun(kind)}`} trail={[index, { title, href: resourceHref(all) }]}>
     {#if name}<Overrides kind={kind.name} {name} />{/if}
     <ResourceView {kind} {name} oncreated={(created) => navigate(resourceHref(created))} />

@@ -2,7 +2,7 @@
   import { may } from "../../api/access.svelte";
   import { api, segment } from "../../api/http";
   import { query } from "../../api/query.svelte";
-  import type { GetResourceResponse } from "../../api/types";
+  import type { GetResourceResponse, SecretStatus } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Load from "../../components/Load.svelte";
   import Message from "../../components/Message.svelte";
@@ -38,7 +38,7 @@
   {/snippet}
   <Load query={stored}>
     {#if secret}
-      {@const { rotation, replicas = [], home } = secret.status ?? {}}
+      {const { rotation, replicas = [], home } = $derived<Partial<SecretStatus>>(secret.status ?? {})}
       {#if home}<p class="note">This is a read-only copy. Change it in <Name value={home} />.</p>{/if}
       <StaleCopies kind="secret" rows={[{ name, region: home }]} single />
       {#if secret.status?.replication_problem}<p class="note warning">

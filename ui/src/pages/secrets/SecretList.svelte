@@ -49,7 +49,7 @@
           key={(secret) => secret.name}
         >
           {#snippet cells(secret)}
-            {@const current = currentOf(secret)}
+            {const current = $derived(currentOf(secret))}
             <td>
               <a href={href(["secrets", secret.name])}><Name value={secret.name} /></a>
               {#if secret.description}<p class="muted"><Name value={secret.description} /></p>{/if}

@@ -23,7 +23,7 @@
     key={({ version }) => version}
   >
     {#snippet cells(row)}
-      {@const { version, state } = row}
+      {const { version, state } = $derived(row)}
       <td class="number">{version}</td>
       <td>
         {#if state !== "active" || !row.retired}<Badge tone={toneOf(row)}>{state}</Badge>{/if}

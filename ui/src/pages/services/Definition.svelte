@@ -8,7 +8,7 @@
 </script>
 
 {#if data.service}
-  {@const { protocol, ports, metadata, fail_closed, tls, source } = data.service}
+  {const { protocol, ports, metadata, fail_closed, tls, source } = $derived(data.service)}
   <Card title="Definition" description={data.defined ? undefined : "The service has none, so the defaults apply."}>
     <dl class="facts">
       <dt>Protocol</dt>

@@ -41,7 +41,7 @@
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard must be able to scroll it) -->
   <ol class="events" aria-label="Timeline" tabindex="0">
     {#each rows.slice(0, limit) as run, i (i)}
-      {@const open = run.length > 1 && expanded === idOf(run)}
+      {const open = $derived(run.length > 1 && expanded === idOf(run))}
       <li>
         {@render entry(run[0])}
         {#if run.length > 1}

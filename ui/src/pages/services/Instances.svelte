@@ -113,7 +113,7 @@
     key={(row) => `${row.region}/${row.id}`}
   >
     {#snippet cells(row)}
-      {@const maintenance = maintenanceOf(row)}
+      {const maintenance = $derived(maintenanceOf(row))}
       <td class="id">
         <strong title={row.id}><Name value={instanceTitle(row)} /></strong>
         {#if row.node}
@@ -146,7 +146,7 @@
         {/if}
       </td>
       <td class="nowrap">
-        <span class="mono" class:host={hostPort(row).length > 24}><Name value={hostPort(row)} /></span>
+        <span class={["mono", { host: hostPort(row).length > 24 }]}><Name value={hostPort(row)} /></span>
         {#if row.sidecar_port}<div><small class="muted">Sidecar port {row.sidecar_port}</small></div>{/if}
         {#if row.proxyless}<div><small class="muted">Proxyless mutual TLS</small></div>{/if}
       </td>

@@ -50,8 +50,8 @@
       key={(row) => row.region}
     >
       {#snippet cells(row)}
-        {@const tier = tierOf(row)}
-        {@const [tone, state] = reachability[row.state] ?? reachability.REGION_STATE_UNSPECIFIED}
+        {const tier = $derived(tierOf(row))}
+        {const [tone, state] = $derived(reachability[row.state] ?? reachability.REGION_STATE_UNSPECIFIED)}
         <td class="nowrap"><strong>{row.region}</strong></td>
         <td>
           <Badge tone={tier?.priority === 0 ? "info" : "neutral"}>{tier ? tierName(tier.priority) : "Not used"}</Badge>

@@ -33,7 +33,7 @@
       </td>
       <td><Name value={row.hosts.join(", ")} /></td>
       <td><Name value={row.matches} /></td>
-      <td class="nowrap" class:muted={!row.port}>{row.port || "default"}</td>
+      <td class={["nowrap", { muted: !row.port }]}>{row.port || "default"}</td>
       <td class="nowrap">{row.record?.source?.region}</td>
     {/snippet}
     {#snippet empty()}

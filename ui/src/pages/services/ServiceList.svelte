@@ -116,11 +116,11 @@
         A service appears here as soon as you register an instance of it.
       </Empty>
     {/if}
-    <p class="muted" class:total={list?.rows.length} role="status">
+    <p class={["muted", { total: list?.rows.length }]} role="status">
       {#if list && list.rows.length < matching}
         The first {number(list.rows.length)} of {count(matching, "service")}. Use the filters to find others.
       {:else if list}
-        <span class:visually-hidden={!matching}>{count(matching, "service")}</span>
+        <span class={{ "visually-hidden": !matching }}>{count(matching, "service")}</span>
       {/if}
     </p>
   </Card>

@@ -68,7 +68,7 @@
         <tr aria-rowindex="1">
           <th scope="col">Name</th>
           {#if allNamespaces}<th scope="col" class="namespace">Namespace</th>{/if}
-          <th scope="col" class="health" class:aged={oldCopies(copies).length}>Health</th>
+          <th scope="col" class={["health", { aged: oldCopies(copies).length }]}>Health</th>
           <th scope="col" class="instances">Instances</th>
           <th scope="col" class="protocol wide">Protocol</th>
           <th scope="col" class="list wide">Regions</th>

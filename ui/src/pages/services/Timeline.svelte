@@ -83,9 +83,9 @@
 <Card title="Changes" description="Repeated changes of one region, instance or split share a row.">
   <Load query={timeline}>
     {#snippet children(all)}
-      {@const events = all.events.filter(matches)}
-      {@const from = all.clamped.includes("since") ? "" : since}
-      {@const to = all.clamped.includes("until") ? "" : until}
+      {const events = $derived(all.events.filter(matches))}
+      {const from = $derived(all.clamped.includes("since") ? "" : since)}
+      {const to = $derived(all.clamped.includes("until") ? "" : until)}
       <div class="stack">
         {#if timeline.error}<p class="note warning">The list could not be updated: {timeline.error.message}.</p>{/if}
         {#if period === "custom" && all.clamped.length}

@@ -44,8 +44,7 @@
             <li style:top="{middle(id)}px">
               <a
                 {href}
-                class={tone}
-                class:lit={lit?.has(id)}
+                class={[tone, { lit: lit?.has(id) }]}
                 title={visible([name, detail, regionsText(id)].filter(Boolean).join("\n"))}
                 onpointerenter={() => (pointed = id)}
                 onpointerleave={() => (pointed = "")}
@@ -70,8 +69,7 @@
             {#each graph.edges[column] as edge, i (i)}
               <path
                 d={curve(edge)}
-                class={edge.kind}
-                class:faded={faded(edge)}
+                class={[edge.kind, { faded: faded(edge) }]}
                 stroke-width={1.25 + 8 * (edge.rate / busiest)}
               />
             {/each}

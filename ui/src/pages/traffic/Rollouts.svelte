@@ -97,8 +97,8 @@
         key={({ kind, name }) => `${kind}/${name}`}
       >
         {#snippet cells(rollout)}
-          {@const { kind, name, step, steps, progress } = rollout}
-          {@const phase = enumText(String(rollout.state), "ROLLOUT_STATE_")}
+          {const { kind, name, step, steps, progress } = $derived(rollout)}
+          {const phase = $derived(enumText(String(rollout.state), "ROLLOUT_STATE_"))}
           <td><a href={href(["resources", kind, name])}><Name value="{kind} {name}" /></a></td>
           <td>
             <Badge tone={states[phase]?.tone}>{phase}</Badge>

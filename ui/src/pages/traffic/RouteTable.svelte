@@ -28,7 +28,7 @@
   key={(p) => p.id}
 >
   {#snippet cells(path)}
-    {@const now = traffic(path)}
+    {const now = $derived(traffic(path))}
     <td>
       <a href={href(["resources", path.gateway ? "gateway" : "route", path.gateway ?? path.name])}>
         <Name value={path.name} />

@@ -43,7 +43,7 @@
     <Badge tone={tones[webhook.state]}>{webhook.state}</Badge>
     {#if mayWrite}<button class="small" aria-label="Test {webhook.name}" onclick={test}>Test</button>{/if}
     {#if may("get", "webhook", webhook.name)}
-      {@const verb = mayWrite ? "Edit" : "View"}
+      {const verb = $derived(mayWrite ? "Edit" : "View")}
       <a class="button small" aria-label="{verb} {webhook.name}" href={href(["resources", "webhook", webhook.name])}>
         {verb}
       </a>
