@@ -55,8 +55,8 @@ func readFile(files fs.FS, name string) (*file, error) {
 		content:     content,
 		gzipped: sync.OnceValue(func() []byte {
 			var out bytes.Buffer
-			w := gzip.NewWriter(&out)
-			_, _ = w.Write(content) // writing to memory does not fail
+			w, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid
+			_, _ = w.Write(content)                                 // writing to memory does not fail
 			_ = w.Close()
 			return out.Bytes()
 		}),
