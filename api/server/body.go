@@ -80,7 +80,7 @@ func notJSON(data []byte, err error, secret bool) error {
 	case !errors.As(err, &wrong):
 		return err
 	}
-	before := data[:min(max(int(wrong.Offset)-1, 0), len(data))]
+	before := data[:syntax.JSONOffset(data, wrong)]
 	line, column := 1+bytes.Count(before, []byte("\n")), len([]rune(string(before[bytes.LastIndexByte(before, '\n')+1:])))+1
 	if secret {
 		return decodeError{fault.New(fault.Invalid, "the request body is not valid JSON: line %d, column %d", line, column)}

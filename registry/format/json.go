@@ -20,7 +20,7 @@ func parseJSON(b []byte) (node, error) {
 	if err := json.Unmarshal(b, &raw); err != nil {
 		var wrong *json.SyntaxError
 		if errors.As(err, &wrong) {
-			line, column := position(b, max(int(wrong.Offset)-1, 0))
+			line, column := position(b, syntax.JSONOffset(b, wrong))
 			return node{}, explained(syntax.LanguageJSON, b, line, column, wrong.Error())
 		}
 		return node{}, err

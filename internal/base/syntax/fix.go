@@ -41,7 +41,7 @@ var yamlRules = []rule{
 
 var jsonRules = []rule{
 	{after: regexp.MustCompile(`^'`), fix: "JSON strings require double quotes"},
-	{message: "in string escape code", fix: `write a backslash in a JSON string as \\`},
+	{message: badEscape, fix: `write a backslash in a JSON string as \\`},
 	{message: `'\n' in string`, fix: `a quote is not closed; write a line break in a JSON string as \n`},
 	{message: `'\r' in string`, fix: `a quote is not closed; write a line break in a JSON string as \n`},
 	{message: "looking for beginning of", after: regexp.MustCompile(`^[\]}]`), previous: regexp.MustCompile(`,\s*$`), fix: "JSON does not allow a trailing comma"},

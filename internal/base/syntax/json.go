@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
@@ -44,11 +45,24 @@ func readJSON(b []byte) ([]*yaml.Node, error) {
 func jsonError(b []byte, err error) error {
 	var syntax *json.SyntaxError
 	if errors.As(err, &syntax) {
-		at := min(max(int(syntax.Offset)-1, 0), len(b))
+		at := JSONOffset(b, syntax)
 		column := 1 + utf8.RuneCount(b[bytes.LastIndexByte(b[:at], '\n')+1:at])
 		return Explain(LanguageJSON, b, lineOf(b, at), column, syntax.Error())
 	}
 	return Explain(LanguageJSON, b, lineOf(b, len(b)), len(b)+1, err.Error())
+}
+
+// badEscape starts the message of encoding/json for an invalid escape sequence. The rest quotes up to 12 bytes of the text.
+const badEscape = "invalid escape sequence"
+
+// JSONOffset returns the offset of the character at which encoding/json rejected b. The error has the end of what it rejected.
+func JSONOffset(b []byte, err *json.SyntaxError) int {
+	read := b[:min(max(int(err.Offset), 0), len(b))]
+	if strings.HasPrefix(err.Error(), badEscape) {
+		return bytes.LastIndexByte(read, '\\') + 1
+	}
+	_, size := utf8.DecodeLastRune(read)
+	return len(read) - size
 }
 
 // jsonReader walks a text that was checked, and counts its lines.
