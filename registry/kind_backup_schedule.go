@@ -103,6 +103,7 @@ func validRecipients(all []string) error {
 	const postQuantum = "age1pq1"
 	for i, key := range all {
 		field := fmt.Sprintf("backup_schedule.recipients[%d]", i)
+		//lint:ignore SA1019 Released configurations have X25519 recipients, which its successor rejects.
 		if _, err := age.ParseRecipients(strings.NewReader(key)); err != nil || strings.Contains(key, "\n") {
 			return fault.Field(field, "is not a valid age public key").WithHint("%s", recipientHint(key))
 		}

@@ -154,7 +154,7 @@ node_client() {
 
 python_client() {
   .tools/python/bin/python -c 'import grpc, google.protobuf, hvac' >/dev/null 2>&1 ||
-    { python3 -m venv .tools/python && .tools/python/bin/pip install --quiet --disable-pip-version-check grpcio==1.85.1 protobuf hvac==2.4.0; } >/dev/null 2>&1
+    { python3 -m venv .tools/python && .tools/python/bin/pip install --quiet --disable-pip-version-check grpcio==1.86.1 protobuf hvac==2.4.0; } >/dev/null 2>&1
   .tools/python/bin/python -c 'import grpc, hvac' >/dev/null 2>&1 || miss "gRPC and hvac for Python. Run 'apt-get install python3-venv', then 'tools/install.sh --all'."
 }
 

@@ -1,4 +1,4 @@
-//go:build unix && !go1.27
+//go:build unix && !go1.28
 
 package connections
 

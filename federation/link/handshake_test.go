@@ -286,9 +286,6 @@ func TestListener_Crash(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := rest.Start(); err != nil {
-			t.Fatal(err)
-		}
 		defer rest.Close()
 		defer runEndpoint(t, second)()
 		sim.router.set(func(r *router) { r.black = false })

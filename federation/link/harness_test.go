@@ -125,11 +125,8 @@ func (sim *network) add(cfg Config) (*Endpoint, string) {
 	return e, address
 }
 
-// run starts the network and its endpoints. The test must call end inside its bubble.
+// run starts the endpoints. The test must call end inside its bubble.
 func (sim *network) run() (end func()) {
-	if err := sim.net.Start(); err != nil {
-		sim.t.Fatal(err)
-	}
 	for _, start := range sim.start {
 		start()
 	}

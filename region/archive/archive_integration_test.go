@@ -2,6 +2,8 @@
 
 package archive
 
+//lint:file-ignore SA1019 Users have X25519 keys.
+
 import (
 	"bytes"
 	"crypto/rand"

@@ -1,5 +1,7 @@
 package archive
 
+//lint:file-ignore SA1019 Users have X25519 keys.
+
 import (
 	"context"
 	"io"

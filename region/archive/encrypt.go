@@ -19,6 +19,7 @@ func Recipients(keys []string) ([]age.Recipient, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
+	//lint:ignore SA1019 Released configurations have X25519 recipients, which its successor rejects.
 	all, err := age.ParseRecipients(strings.NewReader(strings.Join(keys, "\n")))
 	if err != nil {
 		return nil, fault.Field("recipients", "must all be age public keys")

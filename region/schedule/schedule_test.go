@@ -2,6 +2,8 @@
 
 package schedule
 
+//lint:file-ignore SA1019 Users have X25519 keys.
+
 import (
 	"context"
 	"log/slog"

@@ -29,8 +29,6 @@ func main() {
 	}
 	for _, a := range vet.Suite {
 		switch a.Name {
-		case "scannererr", "sqlrowserr": // not in the vet of Go 1.26
-			continue
 		case "buildtag", "directive":
 			addIgnoredFiles(a)
 		}

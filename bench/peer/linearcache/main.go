@@ -77,7 +77,7 @@ func main() {
 	var acks, last atomic.Int64
 	http.HandleFunc("GET /acked", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, acks.Load(), " ", last.Load()) })
 	go func() { log.Fatal(http.ListenAndServe(*control, nil)) }()
-	callbacks := server.CallbackFuncs{StreamDeltaRequestFunc: func(_ int64, r *discoveryv3.DeltaDiscoveryRequest) error {
+	callbacks := server.CallbackFuncs{StreamDeltaRequestFunc: func(_ context.Context, _ int64, r *discoveryv3.DeltaDiscoveryRequest) error {
 		if r.ResponseNonce != "" && r.ErrorDetail == nil {
 			last.Store(time.Now().UnixNano())
 			acks.Add(1)

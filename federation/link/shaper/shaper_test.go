@@ -20,9 +20,6 @@ func TestSocket_Order(t *testing.T) {
 		far := bare(2)
 		var late time.Duration
 		near := New(bare(1), func(net.Addr) (bool, time.Duration) { return false, late })
-		if err := sim.Start(); err != nil {
-			t.Fatal(err)
-		}
 		defer sim.Close()
 		send := func(i int, delay time.Duration) {
 			late = delay

@@ -67,6 +67,9 @@ func readReasons(t *testing.T, list string) map[string]bool {
 		}
 		excused[name] = true
 	}
+	if err := lines.Err(); err != nil {
+		t.Fatal(err)
+	}
 	return excused
 }
 

@@ -6,7 +6,6 @@ package certs
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"log/slog"
 	"sync"
@@ -102,9 +101,6 @@ func loadPair(m *tlsv3.TlsCertificate) (*tls.Certificate, error) {
 		return nil, err
 	}
 	pair, err := tls.X509KeyPair(chain, key)
-	if err == nil && pair.Leaf == nil { // GODEBUG can turn it off
-		pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0])
-	}
 	return &pair, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -14,11 +15,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
-	_ "unsafe" // for go:linkname
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
@@ -41,16 +43,16 @@ import (
 	"supercluster/xds/resources"
 )
 
-// The test's HTTP/2 server offers WebSockets (RFC 8441) only through an environment variable.
-//
-//go:linkname disableExtendedConnect golang.org/x/net/http2.disableExtendedConnectProtocol
-var disableExtendedConnect bool
-
 // silent keeps the mistakes of peers out of the log.
 var silent = log.New(io.Discard, "", 0)
 
 func TestMain(m *testing.M) {
-	disableExtendedConnect = false
+	// Go's HTTP/2 server offers WebSockets (RFC 8441) only if the process starts with this setting.
+	if settings := os.Getenv("GODEBUG"); !strings.Contains(settings, "http2xconnect=1") {
+		self, err := os.Executable()
+		err = errors.Join(err, os.Setenv("GODEBUG", settings+",http2xconnect=1"))
+		log.Fatal(errors.Join(err, syscall.Exec(self, os.Args, os.Environ())))
+	}
 	goleak.VerifyTestMain(m)
 }
 

@@ -5,9 +5,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"testing"
 
+	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -67,7 +69,10 @@ func (p *proxy) webSocket() (io.Reader, io.WriteCloser) {
 	r := p.request("CONNECT", "/chat", body)
 	go func() { _, _ = io.WriteString(out, "early") }()
 	if p.front == h2 {
-		r.Header.Set(":protocol", "websocket")
+		// Go's client sends this header only if it is added after the request has been validated.
+		header := r.Header
+		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { header.Set(":protocol", "websocket") }}
+		r = r.WithContext(httptrace.WithClientTrace(r.Context(), trace))
 	} else {
 		r.Proto = "websocket"
 	}
@@ -118,8 +123,26 @@ func TestDeclinedUpgradeOpensNoTunnel(t *testing.T) {
 	equal(t, "bytes after the request", string(receive(t, rest)), "")
 }
 
+// withoutWebSockets turns SETTINGS_ENABLE_CONNECT_PROTOCOL off in the frames of a server.
+type withoutWebSockets struct{ net.Listener }
+
+func (l withoutWebSockets) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return settingsRewriter{c}, err
+}
+
+type settingsRewriter struct{ net.Conn }
+
+func (c settingsRewriter) Write(p []byte) (int, error) {
+	if len(p) > 3 && http2.FrameType(p[3]) == http2.FrameSettings {
+		p = []byte(strings.Replace(string(p), "\x00\x08\x00\x00\x00\x01", "\x00\x08\x00\x00\x00\x00", 1))
+	}
+	return c.Conn.Write(p)
+}
+
 func TestClientCannotEjectHTTP2Backend(t *testing.T) {
-	p, s := start(t, h1, h2), httptest.NewUnstartedServer(http.HandlerFunc(echo)) // which has no WebSockets
+	p, s := start(t, h1, h2), httptest.NewUnstartedServer(http.HandlerFunc(echo))
+	s.Listener = withoutWebSockets{s.Listener}
 	s.Config.Protocols, s.Config.MaxHeaderBytes = new(http.Protocols), 4096
 	s.Config.Protocols.SetUnencryptedHTTP2(true)
 	s.Start()

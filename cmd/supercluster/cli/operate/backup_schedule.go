@@ -113,6 +113,7 @@ func backupKeygenCommand(a *cli.App) *cobra.Command {
 			if err := cmp.Or(a.CheckOutput(), notURL("FILE", args[0])); err != nil {
 				return err
 			}
+			//lint:ignore SA1019 Scripts expect this form of key, and age before 1.3 reads no other.
 			key, err := age.GenerateX25519Identity()
 			if err != nil {
 				return err
