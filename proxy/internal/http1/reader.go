@@ -158,8 +158,15 @@ func (r *reader) head(p parser, block []byte, lines int) (first string, h messag
 	if h, err = r.fields(own[end+1:], lines-1); err != nil {
 		return "", nil, err
 	}
-	if h.Get("trailer") != "" {
-		hideAnnouncements(block)
+	types := 0
+	for _, f := range h {
+		if f.Name == "content-type" {
+			types++
+		}
+		if f.Name == "trailer" || types > 1 {
+			hideTolerated(block)
+			break
+		}
 	}
 	if p.Read(r.buffer) != nil || r.buffer.Buffered() != left {
 		return "", nil, ErrMalformed
@@ -167,10 +174,12 @@ func (r *reader) head(p parser, block []byte, lines int) (first string, h messag
 	return frozen(own[:end-1]), h, nil
 }
 
-// hideAnnouncements renames the Trailer headers in a block, since fasthttp rejects many of the names in them.
-func hideAnnouncements(block []byte) {
+// hideTolerated renames the headers in a block that fasthttp would reject, although other proxies forward them: many of
+// the names in Trailer, and several values of Content-Type.
+func hideTolerated(block []byte) {
 	for line := range bytes.Lines(block) {
-		if name, _, _ := bytes.Cut(line, []byte(":")); bytes.EqualFold(name, []byte("trailer")) {
+		name, _, _ := bytes.Cut(line, []byte(":"))
+		if bytes.EqualFold(name, []byte("trailer")) || bytes.EqualFold(name, []byte("content-type")) {
 			line[0] = 'x'
 		}
 	}
