@@ -26,13 +26,13 @@ type etcdHandler struct {
 	s      *Server
 	routes gateway.Routes
 	probes *etcd.Probes
-	// headers holds the rules by which headers become metadata.
+	// headers holds the rules by which headers become metadata. As in etcd, they include the prefix Grpc-Metadata-.
 	headers *runtime.ServeMux
 }
 
 func (s *Server) newEtcdHandler() http.Handler {
 	h := &etcdHandler{
-		s: s, routes: gateway.Routes{}, headers: runtime.NewServeMux(),
+		s: s, routes: gateway.Routes{}, headers: runtime.NewServeMux(runtime.WithLegacyHeaderMatching()),
 		probes: s.etcd.api.Probes(func() bool { return len(s.notReady()) == 0 }),
 	}
 	for method := range s.etcd.rows {

@@ -22,9 +22,11 @@ type strictQuery struct{ runtime.DefaultQueryParser }
 func (q strictQuery) Parse(msg proto.Message, values url.Values, filter *utilities.DoubleArray) error {
 	keys := slices.Sorted(maps.Keys(values))
 	for _, key := range keys {
-		if _, e := parameter(msg.ProtoReflect().Descriptor(), key); e != nil {
+		f, e := parameter(msg.ProtoReflect().Descriptor(), key)
+		if e != nil {
 			return decodeError{e}
 		}
+		trimIntegers(f, values[key])
 	}
 	err := q.DefaultQueryParser.Parse(msg, values, filter)
 	if err == nil {
@@ -42,6 +44,19 @@ func (q strictQuery) Parse(msg proto.Message, values url.Values, filter *utiliti
 		return decodeError{refusal.Value(key, f, []byte(strconv.Quote(values.Get(key))))}
 	}
 	return decodeError{fault.New(fault.Invalid, "the query parameters conflict: %v", err)}
+}
+
+// trimIntegers removes the leading zeros and plus signs that scripts may send, but the gateway rejects.
+func trimIntegers(f protoreflect.FieldDescriptor, values []string) {
+	switch f.Kind() {
+	case protoreflect.Int32Kind, protoreflect.Int64Kind, protoreflect.Uint32Kind, protoreflect.Uint64Kind:
+		for i, text := range values {
+			if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+				values[i] = strconv.FormatInt(n, 10)
+			}
+		}
+	default:
+	}
 }
 
 // parameter finds the field that a dotted path names.
