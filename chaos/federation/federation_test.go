@@ -29,7 +29,7 @@ func TestCatchUpBounds(t *testing.T) {
 		base := baseline{check: 200 * ms, writes: 1800 * ms, puts: puts{p90: 20 * ms, p99: 30 * ms}}
 		for i, c := range []catchUp{
 			{first: 800 * ms, last: 3600 * ms, during: puts{p90: 20 * ms, p99: 30 * ms}},
-			{first: 2500 * ms, last: 3600 * ms},
+			{first: 3400 * ms, last: 3600 * ms},
 			{first: 800 * ms, last: 5500 * ms},
 			{during: puts{p90: 75 * ms}},
 			{during: puts{p90: 20 * ms, p99: 100 * ms}},
