@@ -48,7 +48,7 @@ func (p diskProbe) run(ctx context.Context) error {
 		case <-synced: // the region watches for a full disk itself
 		case <-time.After(diskProbeWithin):
 			_ = p.writeLog(ctx) // a failure shows in CanCommit
-			lifecycle.Await(ctx, synced)
+			_ = lifecycle.Await(ctx, synced)
 		}
 	}
 	return nil

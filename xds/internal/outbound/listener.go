@@ -116,6 +116,7 @@ func (a *assembly) common(address *corev3.Address, m *Manager, rest *listenerv3.
 
 // pack returns the encoded message as the common part of listeners.
 func (a *assembly) pack() *Common {
+	//lint:ignore SA1019 The result stays in memory, and its successor would be another direct dependency.
 	a.packed = s2.Encode(a.packed[:cap(a.packed)], a.message)
 	sum := sha256.Sum256(a.message)
 	return &Common{version: binary.BigEndian.Uint64(sum[:]), packed: slices.Clone(a.packed), size: len(a.message)}
