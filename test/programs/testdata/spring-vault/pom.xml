@@ -8,7 +8,7 @@
       <dependency>
         <groupId>org.springframework.boot</groupId>
         <artifactId>spring-boot-dependencies</artifactId>
-        <version>4.2.1</version>
+        <version>4.0.0</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
@@ -18,12 +18,12 @@
     <dependency>
       <groupId>org.springframework.cloud</groupId>
       <artifactId>spring-cloud-starter-vault-config</artifactId>
-      <version>5.1.1</version>
+      <version>5.0.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.cloud</groupId>
       <artifactId>spring-cloud-vault-config-databases</artifactId>
-      <version>5.1.1</version>
+      <version>5.0.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
