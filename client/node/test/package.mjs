@@ -53,8 +53,6 @@ test("the package installs and runs", async (t) => {
   for (const scope of ["@types", "@openfeature"])
     symlinkSync(join(root, "node_modules", scope), join(project, "node_modules", scope));
   writeFileSync(join(project, "typed.mts"), TYPED);
-  const options = "--noEmit --strict --skipLibCheck --module nodenext --lib es2022 --target es2022 typed.mts".split(
-    " ",
-  );
+  const options = "--noEmit --strict --skipLibCheck --module nodenext --types node --lib es2025 typed.mts".split(" ");
   await run(project, process.execPath, join(root, "node_modules/typescript/bin/tsc"), ...options);
 });
