@@ -16,7 +16,7 @@ import (
 )
 
 // fewestPasses is the length that passes.txt has reached. It may only be raised.
-const fewestPasses = 171
+const fewestPasses = 173
 
 // shortShare is the share of passes.txt, one in this many, that runs with -short.
 const shortShare = 6
