@@ -52,7 +52,8 @@ async function election(client) {
 
 async function main() {
   const root = new Etcd3({
-    hosts: `https://${process.argv[2]}`,
+    // grpc-js would send the address as the TLS server name, which Node.js rejects.
+    hosts: `https://${process.argv[2].replace("127.0.0.1", "localhost")}`,
     credentials: { rootCertificate: readFileSync("ca.pem"), certChain: readFileSync("client.pem"), privateKey: readFileSync("client.key") },
   });
   const client = root.namespace("node/");
