@@ -52,7 +52,7 @@ func startRegion(t *testing.T, programs []program) *region {
 	}
 	r.killed.Store(-1)
 	r.writeCredentials(group.Dir, operator)
-	testca.Write(filepath.Join(group.Dir, "node"), r.ca.Issue(testca.Names("127.0.0.1")))
+	testca.Write(filepath.Join(group.Dir, "node"), r.ca.Issue(testca.Names("127.0.0.1", "localhost")))
 	check(t, os.WriteFile(filepath.Join(group.Dir, "secrets.key"), []byte(base64.StdEncoding.EncodeToString([]byte(rand.Text() + rand.Text())[:32])), 0o600))
 	r.configure(t)
 	for i := range nodeCount {
