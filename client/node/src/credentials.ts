@@ -2,7 +2,8 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { createSecureContext, type SecureContext } from "node:tls";
+import { isIP } from "node:net";
+import { checkServerIdentity, createSecureContext, type ConnectionOptions, type SecureContext } from "node:tls";
 import { checkOptions } from "./arguments.js";
 import { SuperClusterError, invalid, toError } from "./errors.js";
 
@@ -90,4 +91,13 @@ function readPem(tls: TlsOptions, name: "ca" | "cert" | "key"): string | undefin
     throw invalid(`${file ?? `tls.${name}`} is not in PEM format`, `to read a file, set tls.${name}File`);
   }
   return text;
+}
+
+/**
+ * Returns the options that verify a server's certificate for a name. An IP address cannot be sent as the server name.
+ * @internal
+ */
+export function expectServer(name: string | undefined): Pick<ConnectionOptions, "servername" | "checkServerIdentity"> {
+  if (!name || !isIP(name)) return { servername: name };
+  return { servername: "", checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate) };
 }

@@ -5,7 +5,7 @@ import { Readable, pipeline, type Transform } from "node:stream";
 import type { ReadableStream as WebStream } from "node:stream/web";
 import zlib from "node:zlib";
 import { onAbort } from "./abort.js";
-import { secureContext, type TlsOptions } from "./credentials.js";
+import { expectServer, secureContext, type TlsOptions } from "./credentials.js";
 import { dial, established, portInUrl, type Resolver } from "./dial.js";
 import { SuperClusterError, invalid, wrap } from "./errors.js";
 import type { Endpoint } from "./service.js";
@@ -102,7 +102,7 @@ export class Fetcher {
       const request = (secure ? https : http).request({
         host: endpoint.address,
         port: endpoint.port,
-        servername: this.#serverName ?? url.hostname,
+        ...expectServer(this.#serverName ?? url.hostname),
         agent: secure ? this.#secure : this.#plain,
         method,
         path: url.pathname + url.search,

@@ -4,7 +4,7 @@ import https from "node:https";
 import type { Duplex } from "node:stream";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { abortError, abortable, onAbort, pause } from "./abort.js";
-import { isLoopback, secureContext, type TlsOptions } from "./credentials.js";
+import { expectServer, isLoopback, secureContext, type TlsOptions } from "./credentials.js";
 import { aboutKeys, aboutSecrets, Detour, GROUP_HEADER, NAMESPACE_HEADER } from "./detour.js";
 import { SuperClusterError, invalid, toError, wrap, type ErrorKind } from "./errors.js";
 import { SUBSCRIBE_PATH, parseError } from "./protocol.js";
@@ -58,8 +58,8 @@ class TlsAgent extends https.Agent {
 
   override createConnection(options: ConnectionOptions, done?: (error: Error | null, socket: Duplex) => void): Duplex {
     try {
-      const servername = this.#tls.serverName ?? options.servername;
-      return connect({ ...options, servername, secureContext: secureContext(this.#tls), rejectUnauthorized: true });
+      const expected = expectServer(this.#tls.serverName ?? options.servername);
+      return connect({ ...options, ...expected, secureContext: secureContext(this.#tls), rejectUnauthorized: true });
     } catch (error) {
       done?.(error as Error, undefined as never);
       return undefined as never;

@@ -110,6 +110,14 @@ test("the token follows no redirect and appears in no error", async (t) => {
   assert.doesNotMatch(inspect([errors, connect(t, server.url, { token: "hunter2" })], { depth: 9 }), /hunter2/);
 });
 
+test("the expected name of a server can be an IP address", async (t) => {
+  const { cert, key } = certificate(t, "IP:192.0.2.1");
+  const { url } = await fake(t, { a: 1 }, { cert, key });
+  const watch = (serverName) => connect(t, url, { tls: { ca: cert, serverName } }).watch("a");
+  assert.equal((await watch("192.0.2.1")).get(), 1);
+  await assert.rejects(watch("192.0.2.2"), { kind: "unauthenticated" });
+});
+
 test("TLS verifies the server and presents the client certificate", async (t) => {
   const [own, peer] = [certificate(t, "IP:127.0.0.1"), certificate(t, "DNS:client")];
   const server = await fake(t, { a: 1 }, { cert: own.cert, key: own.key, ca: peer.cert, requestCert: true });
