@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -208,7 +209,29 @@ func Subject(state *tls.ConnectionState) string {
 func distinguishedName(raw []byte) string {
 	var names pkix.RDNSequence
 	_, _ = asn1.Unmarshal(raw, &names) // the handshake has parsed it
+	for i := range names {
+		names[i] = hexIfUnnamed(names[i])
+	}
 	return Printable(names.String())
+}
+
+// NameText is name.String with the values of unnamed attributes in hexadecimal, as in Subject.
+func NameText(name pkix.Name) string {
+	name.Names = hexIfUnnamed(name.Names)
+	return name.String()
+}
+
+// hexIfUnnamed makes pkix print the value of an attribute that it has no name for in hexadecimal, as RFC 2253 requires.
+// It prints plain strings as text, with which an email address such as "CN=admin" would satisfy a pattern for the common name.
+func hexIfUnnamed(attributes []pkix.AttributeTypeAndValue) []pkix.AttributeTypeAndValue {
+	type opaque string
+	attributes = slices.Clone(attributes)
+	for i, a := range attributes {
+		if text, ok := a.Value.(string); ok {
+			attributes[i].Value = opaque(text)
+		}
+	}
+	return attributes
 }
 
 // Printable escapes the bytes that are not printable ASCII, as RFC 2253 does.

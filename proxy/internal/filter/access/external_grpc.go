@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"supercluster/proxy/internal/message"
+	"supercluster/proxy/internal/variables"
 )
 
 const (
@@ -110,7 +111,7 @@ func principal(c *message.Conn) string {
 	case len(leaf.DNSNames) > 0:
 		return leaf.DNSNames[0]
 	default:
-		return leaf.Subject.String()
+		return variables.NameText(leaf.Subject)
 	}
 }
 
