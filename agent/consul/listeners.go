@@ -118,7 +118,7 @@ func serveHTTP(ctx context.Context, l net.Listener, handler http.Handler) error 
 	server := &http.Server{
 		Handler: handler, BaseContext: func(net.Listener) context.Context { return ctx },
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: maxExchange, IdleTimeout: 2 * time.Minute,
-		MaxHeaderBytes: 64 << 10, ErrorLog: log.New(io.Discard, "", 0),
+		MaxHeaderBytes: 64 << 10, MaxHeaderValueCount: 64 << 10, ErrorLog: log.New(io.Discard, "", 0),
 	}
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(netutil.LimitListener(l, maxHTTPConnections)) }()

@@ -29,7 +29,7 @@ var parseStrictly = sync.OnceFunc(func() { runtime.NewServeMux(runtime.SetQueryP
 func (s *Server) newGateway() (http.Handler, error) {
 	parseStrictly()
 	mux := runtime.NewServeMux(
-		runtime.WithMiddlewares(s.rejectEarly()),
+		runtime.WithMiddlewares(trimLeaseID, s.rejectEarly()),
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, jsonForm),
 		runtime.WithErrorHandler(gatewayError),
 		runtime.WithRoutingErrorHandler(routingError),
@@ -54,6 +54,16 @@ func (s *Server) newGateway() (http.Handler, error) {
 		}
 	}
 	return mux, nil
+}
+
+// trimLeaseID applies trimInteger to the only integer in a path of the API.
+func trimLeaseID(next runtime.HandlerFunc) runtime.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request, params map[string]string) {
+		if id, ok := params["id"]; ok && strings.HasPrefix(r.URL.Path, "/api/v1/leases/") {
+			params["id"] = trimInteger(id)
+		}
+		next(w, r, params)
+	}
 }
 
 func setETag(_ context.Context, w http.ResponseWriter, msg proto.Message) error {

@@ -46,6 +46,7 @@ func TestNativeKeys(t *testing.T) {
 		{"Watch", n.watchKeys},
 		{"WatchOverHTTP", n.watchOverHTTP},
 		{"Leases", n.leases},
+		{"PaddedLeaseID", n.paddedLeaseID},
 		{"Queue", n.queue},
 		{"WaiterEnds", n.waiterEnds},
 		{"Semaphore", n.semaphore},
@@ -321,5 +322,16 @@ func (n *nativeKeys) watchOverHTTP(t *testing.T) {
 		}
 		cancel()
 		resp.Body.Close()
+	}
+}
+
+func (n *nativeKeys) paddedLeaseID(t *testing.T) {
+	if a := n.do(t, "POST", "/api/v1/leases", `{"id": "7010", "ttl": "60s"}`); a.status != http.StatusOK {
+		t.Fatalf("%d %s", a.status, a.text)
+	}
+	for _, method := range []string{"GET", "DELETE"} {
+		if a := n.do(t, method, "/api/v1/leases/07010", ""); a.status != http.StatusOK {
+			t.Errorf("%s: %d %s", method, a.status, a.text)
+		}
 	}
 }

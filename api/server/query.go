@@ -46,17 +46,23 @@ func (q strictQuery) Parse(msg proto.Message, values url.Values, filter *utiliti
 	return decodeError{fault.New(fault.Invalid, "the query parameters conflict: %v", err)}
 }
 
-// trimIntegers removes the leading zeros and plus signs that scripts may send, but the gateway rejects.
+// trimIntegers applies trimInteger to the values of a field that takes integers.
 func trimIntegers(f protoreflect.FieldDescriptor, values []string) {
 	switch f.Kind() {
-	case protoreflect.Int32Kind, protoreflect.Int64Kind, protoreflect.Uint32Kind, protoreflect.Uint64Kind:
+	case protoreflect.Int32Kind, protoreflect.Int64Kind, protoreflect.Uint32Kind, protoreflect.Uint64Kind, protoreflect.EnumKind:
 		for i, text := range values {
-			if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-				values[i] = strconv.FormatInt(n, 10)
-			}
+			values[i] = trimInteger(text)
 		}
 	default:
 	}
+}
+
+// trimInteger removes the leading zeros and plus signs that scripts may send, but the gateway rejects.
+func trimInteger(text string) string {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return strconv.FormatInt(n, 10)
+	}
+	return text
 }
 
 // parameter finds the field that a dotted path names.

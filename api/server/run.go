@@ -66,7 +66,7 @@ func (s *Server) limitHTTP(l net.Listener) net.Listener {
 
 func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
 	return &http.Server{
-		Handler: handler, MaxHeaderBytes: maxHeaderBytes,
+		Handler: handler, MaxHeaderBytes: maxHeaderBytes, MaxHeaderValueCount: maxHeaderBytes, // only the size is limited
 		ReadHeaderTimeout: readHeaderTimeout, ReadTimeout: s.cfg.Limits.RequestTimeout, IdleTimeout: idleTimeout,
 		ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}

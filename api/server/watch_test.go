@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -457,5 +458,8 @@ func TestHeaders_AreBounded(t *testing.T) {
 	}
 	if a := h.do(t, "GET", "/healthz", "", "X-Big: "+big); a.status != http.StatusRequestHeaderFieldsTooLarge {
 		t.Errorf("HTTP took a header of 72 KiB: %d", a.status)
+	}
+	if a := h.do(t, "GET", "/healthz", "", slices.Repeat([]string{"X-Small: 1"}, 600)...); a.status != http.StatusOK {
+		t.Errorf("600 small headers: status %d", a.status)
 	}
 }
