@@ -1,3 +1,6 @@
+// On macOS and Windows, SSL_CERT_FILE and SSL_CERT_DIR must not hide the roots of the platform.
+//go:debug x509sslcertoverrideplatform=0
+
 package main
 
 import (
