@@ -10,7 +10,7 @@ import (
 	"supercluster/waf/rules"
 )
 
-// These tests have the results of release 0.4.0 for inputs that other versions of Coraza treat differently.
+// These tests have the results of release 0.4.0 for inputs that other versions of Coraza or Go treat differently.
 
 func TestReleased_RulesLoadAndMatch(t *testing.T) {
 	const deny = `"id:1,phase:1,deny,status:403`
@@ -56,6 +56,33 @@ func TestReleased_UploadsAreAccepted(t *testing.T) {
 	} {
 		if v, err := e.Judge(t.Context(), post("multipart/form-data; boundary=XbX", parts+"--XbX--\r\n")); err != nil || v.Refused {
 			t.Errorf("%s: %+v %v", name, v, err)
+		}
+	}
+}
+
+func TestReleased_ExtendedNamesOfParts(t *testing.T) {
+	const sql = `1' or '1'='1' -- `
+	e := engineOf(t, &pb.Waf{
+		Rules:      []*pb.WafRule{{Id: 1, In: "arg:role", Pattern: "^admin$"}},
+		Exceptions: []*pb.WafException{{Tag: "attack-sqli", Arg: "q"}},
+	})
+	part := func(parameters, value string) string {
+		return "--XbX\r\nContent-Disposition: form-data; " + parameters + "\r\n\r\n" + value + "\r\n"
+	}
+	for parts, status := range map[string]int{
+		part(`name*=utf-8''role`, "admin"):                   403,
+		part(`name*0="ro"; name*1="le"`, "admin"):            403,
+		part(`name="other"; name*=utf-8''role`, "admin"):     403,
+		part(`name="role"; name*=utf-8''other`, "admin"):     403, // services differ in which name they read
+		part(`name*=utf-8''%3Cscript%3Ealert%281%29`, "a"):   403,
+		part(`name="q"; name*=utf-8''x`, sql):                403,
+		part(`name*=utf-8''q`, sql):                          0,
+		part(`name*=utf-8''q`, sql) + part(`name=""`, sql):   403,
+		part(`name*=utf-8''stra%C3%9Fe`, "admin"):            0,
+		part(`name*=utf-8''role; filename="a.txt"`, "admin"): 0,
+	} {
+		if v, err := e.Judge(t.Context(), post("multipart/form-data; boundary=XbX", parts+"--XbX--\r\n")); err != nil || v.Status != status {
+			t.Errorf("%q: %+v %v, want %d", parts, v, err, status)
 		}
 	}
 }
