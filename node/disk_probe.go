@@ -42,13 +42,16 @@ func (p diskProbe) run(ctx context.Context) error {
 		if !p.needed() {
 			continue
 		}
-		synced := make(chan error, 1)
-		go func() { synced <- p.syncFile() }()
+		synced := make(chan struct{})
+		go func() {
+			_ = p.syncFile() // the region watches for a full disk itself
+			close(synced)
+		}()
 		select {
-		case <-synced: // the region watches for a full disk itself
+		case <-synced:
 		case <-time.After(diskProbeWithin):
 			_ = p.writeLog(ctx) // a failure shows in CanCommit
-			_ = lifecycle.Await(ctx, synced)
+			lifecycle.Await(ctx, synced)
 		}
 	}
 	return nil

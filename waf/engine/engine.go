@@ -134,8 +134,7 @@ func (e *Engine) Judge(ctx context.Context, r *Request) (Verdict, error) {
 		return *unread, nil
 	}
 	tx := e.waf.NewTransaction()
-	in := &inspection{ctx: ctx, unfiltered: e.unfiltered, summaries: map[string]*prefilter.Summary{}}
-	judging.Store(tx, in)
+	judging.Store(tx, &inspection{ctx: ctx, unfiltered: e.unfiltered, summaries: map[string]*prefilter.Summary{}})
 	defer func() { judging.Delete(tx); _ = tx.Close() }()
 	tx.ProcessConnection(r.Client, 0, "", 0)
 	tx.ProcessURI(r.URI, r.Method, r.Protocol)
@@ -144,9 +143,6 @@ func (e *Engine) Judge(ctx context.Context, r *Request) (Verdict, error) {
 		tx.AddRequestHeader(h[0], h[1])
 	}
 	format := e.describe(variablesOf(tx), r)
-	if format == rules.Multipart {
-		in.multipart = r.Body
-	}
 	stop := tx.ProcessRequestHeaders()
 	if stop == nil && len(r.Body) > 0 {
 		var err error

@@ -28,7 +28,6 @@ var useParsers = sync.OnceFunc(func() {
 	plugins.RegisterBodyProcessor("json", func() plugintypes.BodyProcessor { return parser(parseJSON) })
 	plugins.RegisterBodyProcessor("xml", func() plugintypes.BodyProcessor { return parser(parseXML) })
 	plugins.RegisterAction(rules.CopyNamesAction, func() plugintypes.Action { return copyNames{} })
-	plugins.RegisterAction(rules.ExtendedNamesAction, func() plugintypes.Action { return extendedNames{} })
 })
 
 // parser is a body processor for requests only.

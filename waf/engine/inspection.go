@@ -31,8 +31,6 @@ type inspection struct {
 	unfiltered bool
 	summaries  map[string]*prefilter.Summary
 	bytes      int
-	// multipart is the body, if it has that format.
-	multipart []byte
 }
 
 // worthSearching reports whether a text may match, and the request still waits for its verdict.

@@ -38,9 +38,6 @@ const (
 // JSONPrefix, it sets the transaction variable of that name to the name without the prefix.
 const CopyNamesAction = "copyjsonnames"
 
-// ExtendedNamesAction is an action that the engine provides. It gives the parts of a multipart body their names in the form of RFC 2231.
-const ExtendedNamesAction = "extendednames"
-
 var (
 	suffixType = regexp.MustCompile(`^application/[a-z0-9_.+-]+\+(?:json|xml)$`)
 	textType   = regexp.MustCompile(`^$|^text/|^multipart/|^application/(?:graphql|x-ndjson)|yaml$`)

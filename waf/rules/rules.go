@@ -83,7 +83,6 @@ func Of(p *pb.Waf, sets []*Set) string {
 	line(`SecRule ARGUMENTS_LIMIT_REACHED "@eq 1" "id:%d,phase:2,t:none,log,deny,status:413,msg:'more than %d values'"`, TooManyValues, maxValues)
 	line(`SecRule REQBODY_ERROR "!@eq 0" "id:%d,phase:2,t:none,log,deny,status:400,msg:'the body cannot be parsed'"`, NotParsed)
 	line(`SecRule MULTIPART_STRICT_ERROR "!@eq 0" "id:%d,phase:2,t:none,log,deny,status:400,msg:'the multipart body is malformed'"`, NotStrict)
-	line(`SecAction "id:%d,phase:2,pass,t:none,nolog,%s"`, settingsFrom+9, ExtendedNamesAction)
 
 	methods := p.GetMethods()
 	if len(methods) == 0 {
