@@ -143,10 +143,16 @@ func (e *Engine) Judge(ctx context.Context, r *Request) (Verdict, error) {
 		tx.AddRequestHeader(h[0], h[1])
 	}
 	format := e.describe(variablesOf(tx), r)
-	stop := tx.ProcessRequestHeaders()
-	if stop == nil && len(r.Body) > 0 {
+	stop, body := tx.ProcessRequestHeaders(), r.Body
+	if stop == nil && format == rules.Multipart {
+		var named bool
+		if body, named = withPlainNames(variablesOf(tx).RequestHeaders().Get("content-type")[0], body); !named {
+			return *e.unread(400, rules.NotStrict, "a multipart field has two names, or a control character in its name"), nil
+		}
+	}
+	if stop == nil && len(body) > 0 {
 		var err error
-		if stop, _, err = tx.WriteRequestBody(r.Body); err != nil {
+		if stop, _, err = tx.WriteRequestBody(body); err != nil {
 			return Verdict{}, err
 		}
 	}

@@ -2,56 +2,53 @@ package engine
 
 import (
 	"bytes"
+	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"mime/multipart"
 	"slices"
-
-	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
+	"strings"
 )
 
-// extendedNames is the action rules.ExtendedNamesAction. Coraza takes the names of parts from mime/multipart, which ignores
-// the parameters name* and name*0 of RFC 2231. Many services read them. A part that also has a plain name keeps both.
-type extendedNames struct{}
+var quoteName = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-func (extendedNames) Init(plugintypes.RuleMetadata, string) error { return nil }
-
-func (extendedNames) Type() plugintypes.ActionType { return plugintypes.ActionTypeNondisruptive }
-
-func (extendedNames) Evaluate(_ plugintypes.RuleMetadata, tx plugintypes.TransactionState) {
-	found, _ := judging.Load(tx)
-	in, ok := found.(*inspection)
-	if !ok || bytes.IndexByte(in.multipart, '*') < 0 {
-		return
+// withPlainNames returns a multipart body in which each field also has its name* or name*0 (RFC 2231) as the parameter name.
+// Many services read those parameters, but mime/multipart, from which Coraza takes the names, ignores them.
+// It returns false if a field has two different names, or one that a header cannot hold.
+func withPlainNames(contentType string, body []byte) ([]byte, bool) {
+	if bytes.IndexByte(body, '*') < 0 {
+		return body, true
 	}
-	v := tx.Variables()
-	_, params, _ := mime.ParseMediaType(v.RequestHeaders().Get("content-type")[0]) // Coraza reports what is malformed
-	parts, renamed := multipart.NewReader(bytes.NewReader(in.multipart), params["boundary"]), map[string]int{}
-	for part, err := parts.NextPart(); err == nil; part, err = parts.NextPart() {
-		_, params, _ := mime.ParseMediaType(part.Header.Get("Content-Disposition"))
-		name := params["name"]
-		if name == "" || name == part.FormName() {
-			continue
+	_, typeParams, _ := mime.ParseMediaType(contentType)
+	boundary := typeParams["boundary"]
+	parts := multipart.NewReader(bytes.NewReader(body), boundary)
+	var out bytes.Buffer
+	for changed := false; ; {
+		part, err := parts.NextRawPart()
+		if changed && err == io.EOF { //nolint:errorlint // a truncated body gives a wrapped io.EOF
+			return fmt.Appendf(out.Bytes(), "--%s--\r\n", boundary), true
+		} else if err != nil {
+			return body, true // Coraza reports what is malformed
 		}
-		v.MultipartName().Add(name, name)
-		if part.FileName() != "" {
-			v.FilesNames().Add("", name)
-			v.MultipartFilename().Add(name, part.FileName())
-			continue
+		disposition, params, _ := mime.ParseMediaType(part.Header.Get("Content-Disposition"))
+		if name := params["name"]; disposition == "form-data" && name != "" && name != part.FormName() {
+			if part.FormName() != "" || strings.ContainsFunc(name, func(c rune) bool { return c < ' ' }) {
+				return nil, false
+			}
+			header := &part.Header["Content-Disposition"][0]
+			*header, changed = strings.TrimRight(*header, "; \t")+`; name="`+quoteName.Replace(name)+`"`, true
 		}
-		value, _ := io.ReadAll(part)
-		v.ArgsPost().Add(name, string(value))
-		if part.FormName() == "" {
-			renamed[string(value)]++
+		fmt.Fprintf(&out, "--%s\r\n", boundary)
+		for _, key := range slices.Sorted(maps.Keys(part.Header)) {
+			for _, value := range part.Header[key] {
+				fmt.Fprintf(&out, "%s: %s\r\n", key, value)
+			}
 		}
-	}
-	// Without a name, these values would be scored again, and no exception would cover them.
-	unnamed := slices.DeleteFunc(v.ArgsPost().Get(""), func(value string) bool {
-		renamed[value]--
-		return renamed[value] >= 0
-	})
-	v.ArgsPost().Remove("")
-	for _, value := range unnamed {
-		v.ArgsPost().Add("", value)
+		out.WriteString("\r\n")
+		if _, err := out.ReadFrom(part); err != nil {
+			return body, true
+		}
+		out.WriteString("\r\n")
 	}
 }

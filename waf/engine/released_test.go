@@ -61,28 +61,53 @@ func TestReleased_UploadsAreAccepted(t *testing.T) {
 }
 
 func TestReleased_ExtendedNamesOfParts(t *testing.T) {
-	const sql = `1' or '1'='1' -- `
-	e := engineOf(t, &pb.Waf{
+	const sql, end = `1' or '1'='1' -- `, "--XbX--\r\n"
+	set := &rules.Set{}
+	set.Add(rules.Directive{Text: `SecRule MULTIPART_FILENAME:pic "@endsWith .svg" "id:2,phase:2,deny,status:403"`})
+	set.Add(rules.Directive{Text: `SecRule FILES_NAMES "!@rx ^(?:pic|q)$" "id:3,phase:2,deny,status:403"`})
+	e, err := engine.New(&pb.Waf{
 		Rules:      []*pb.WafRule{{Id: 1, In: "arg:role", Pattern: "^admin$"}},
 		Exceptions: []*pb.WafException{{Tag: "attack-sqli", Arg: "q"}},
-	})
-	part := func(parameters, value string) string {
-		return "--XbX\r\nContent-Disposition: form-data; " + parameters + "\r\n\r\n" + value + "\r\n"
+		RuleSets:   []string{"own"},
+	}, map[string]*rules.Set{"own": set})
+	if err != nil {
+		t.Fatal(err)
 	}
-	for parts, status := range map[string]int{
-		part(`name*=utf-8''role`, "admin"):                   403,
-		part(`name*0="ro"; name*1="le"`, "admin"):            403,
-		part(`name="other"; name*=utf-8''role`, "admin"):     403,
-		part(`name="role"; name*=utf-8''other`, "admin"):     403, // services differ in which name they read
-		part(`name*=utf-8''%3Cscript%3Ealert%281%29`, "a"):   403,
-		part(`name="q"; name*=utf-8''x`, sql):                403,
-		part(`name*=utf-8''q`, sql):                          0,
-		part(`name*=utf-8''q`, sql) + part(`name=""`, sql):   403,
-		part(`name*=utf-8''stra%C3%9Fe`, "admin"):            0,
-		part(`name*=utf-8''role; filename="a.txt"`, "admin"): 0,
+	part := func(disposition, value string) string {
+		return "--XbX\r\nContent-Disposition: " + disposition + "\r\n\r\n" + value + "\r\n"
+	}
+	field := func(parameters, value string) string { return part("form-data; "+parameters, value) }
+	plain := field(`name="a"`, "2*3")
+	for _, tt := range []struct {
+		body   string
+		status int
+	}{
+		{field(`name*=utf-8''role`, "admin") + end, 403},
+		{field(`name*=utf-8''role;`, "admin") + end, 403},
+		{field(`name*0="ro"; name*1="le"`, "admin") + end, 403},
+		{field(`name*=utf-8''%3Cscript%3Ealert%281%29`, "a") + end, 403},
+		{field(`name*=utf-8''_charset_`, "utf-7") + plain + end, 403},
+		{field(`name*=utf-8''pic; filename="a.svg"; filename*=utf-8''a.png`, "a") + end, 403},
+		{field(`name*=utf-8''q; filename*=iso-8859-1''a.txt`, sql) + field(`name=""`, sql) + end, 403},
+		{part(`attachment; name="q"`, sql) + plain + end, 403},
+		{field(`name*=utf-8''q`, sql) + plain + end, 0},
+		{field(`name*=utf-8''stra%C3%9Fe`, "admin") + end, 0},
+		{field(`name="q"; name*=utf-8''q`, sql) + end, 0},
+		{field(`name*=utf-8''pic; filename*=iso-8859-1''a.html`, "<script>alert(1)</script>") + end, 0},
+		{field(`name*=utf-8''q`, "a") + "--XbX", 400},
+		{field(`name*=utf-8''q`, "a") + plain, 400},
+		// Services differ in which name they read. Release 0.4.0 inspected only the extended one.
+		{field(`name="role"; name*=utf-8''other`, "admin") + end, 400},
+		{field(`name="q"; name*=utf-8''x`, sql) + end, 400},
+		{field(`name*=utf-8''a%0D%0A%0D%0Ab`, "a") + end, 400},
 	} {
-		if v, err := e.Judge(t.Context(), post("multipart/form-data; boundary=XbX", parts+"--XbX--\r\n")); err != nil || v.Status != status {
-			t.Errorf("%q: %+v %v, want %d", parts, v, err, status)
+		if v, err := e.Judge(t.Context(), post("multipart/form-data; boundary=XbX", tt.body)); err != nil || v.Status != tt.status {
+			t.Errorf("%q: %+v %v, want %d", tt.body, v, err, tt.status)
+		}
+	}
+	for _, parameters := range []string{`name=""; name*=utf-8''role`, `name=""; name*0=role`} {
+		if v, err := e.Judge(t.Context(), post("multipart/form-data; boundary=XbX", field(parameters, "admin")+end)); err != nil || !v.Refused {
+			t.Errorf("%s: %+v %v", parameters, v, err)
 		}
 	}
 }
