@@ -111,3 +111,17 @@ func TestReleased_ExtendedNamesOfParts(t *testing.T) {
 		}
 	}
 }
+
+// max_body limits what the client sent, although the inspected copy has additional names.
+func TestReleased_ExtendedNamesDoNotCountAsBody(t *testing.T) {
+	body := func(last string) string {
+		field := "--XbX\nContent-Disposition:form-data;name*0=" + strings.Repeat("a", 300) + "\n\nb\n"
+		return strings.Repeat(field, 20) + "--XbX\nContent-Disposition:form-data;name*0=role\n\n" + last + "\n--XbX--\n"
+	}
+	e := engineOf(t, &pb.Waf{MaxBody: uint32(len(body("guest"))), Rules: []*pb.WafRule{{Id: 1, In: "arg:role", Pattern: "^admin$"}}})
+	for last, status := range map[string]int{"guest": 0, "admin": 403, "guests": 413} {
+		if v, err := e.Judge(t.Context(), post("multipart/form-data; boundary=XbX", body(last))); err != nil || v.Status != status {
+			t.Errorf("%s: %+v %v, want %d", last, v, err, status)
+		}
+	}
+}

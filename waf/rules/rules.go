@@ -75,7 +75,8 @@ func Of(p *pb.Waf, sets []*Set) string {
 		engine = "DetectionOnly"
 	}
 	line("SecRuleEngine %s\nSecRxPreFilter On\nSecRequestBodyAccess On\nSecResponseBodyAccess Off\nSecAuditEngine Off", engine)
-	line("SecRequestBodyLimit %d\nSecRequestBodyInMemoryLimit %d\nSecRequestBodyLimitAction Reject", BodyLimit(p)+1, BodyLimit(p)+1) // it refuses a body of this size
+	// The engine enforces max_body itself. Adding plain names to a multipart body can then triple its size.
+	line("SecRequestBodyLimit %[1]d\nSecRequestBodyInMemoryLimit %[1]d\nSecRequestBodyLimitAction Reject", 4*BodyLimit(p))
 	line("SecRequestBodyJsonDepthLimit 64\nSecArgumentsLimit %d", maxValues)
 	b.WriteString(bodyDirectives(InspectsBody(p)))
 	// What a parser gave up on has not been looked at.
