@@ -128,14 +128,17 @@ func (w *world) smallRoles(t *testing.T) {
 func (w *world) allowedNames(t *testing.T) {
 	w.withRules(t, "some", `{"verbs":["list"],"kinds":["service","token","webhook","discovery","limit"],"names":["own-*","some"]}`)
 	w.write(t, `{"service":{"tenant":"shop","name":"own-api"}}`)
-	for method, has := range map[string]string{
-		"RegistryService/ListServices": "own-api", "RBACService/ListTokens": "some", "RolloutService/ListRollouts": "",
+	for method, names := range map[string]struct{ allowed, hidden string }{
+		"RegistryService/ListServices": {"own-api", "web"},
+		"RBACService/ListTokens":       {"some", "publisher"}, // a random token ID can contain a short name
+		"RolloutService/ListRollouts":  {"", "web"},
 	} {
 		w.steps(t,
 			step{"some", method, `{"tenant":"shop"}`, "denied", "", ""},
-			step{"some", method, `{"tenant":"shop","allowed_only":true}`, "ok", has, "web"},
+			step{"some", method, `{"tenant":"shop","allowed_only":true}`, "ok", names.allowed, names.hidden},
 		)
 	}
+	w.steps(t, step{"root", "RBACService/ListTokens", `{"tenant":"shop"}`, "ok", "publisher", ""})
 	for _, method := range []string{
 		"RegistryService/ListServices", "RBACService/ListTokens", "RolloutService/ListRollouts",
 		"WebhookService/ListWebhookStatus", "DiscoveryProviderService/ListDiscoveryStatus",
