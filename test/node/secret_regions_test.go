@@ -11,11 +11,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/need"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	regionstate "supercluster/region/state"
 )
@@ -196,8 +199,14 @@ func TestSecretRegions_RestoreBeforeRotation(t *testing.T) {
 	dc1.must(dc1.all.SetCut("dc1", "dc2", true))
 	dc3.restoreFrom(backup)
 	dc3.until("[0]", func() string { return fmt.Sprintf("[%d]", len(dc3.records(record.KindSecretValue))) })
-	if n, err := dc3.Running().Secrets.Replicas.Behind(dc3.ctx, dc1.Running().Identity.RegionID); n != 2 || err != nil {
-		t.Errorf("a takeover sees %d secrets that are behind, want 2: %v", n, err)
+	var behind int
+	var err error
+	wait.Until(time.Minute, 10*time.Millisecond, func() bool { // a takeover also repeats the call while it is busy
+		behind, err = dc3.Running().Secrets.Replicas.Behind(dc3.ctx, dc1.Running().Identity.RegionID)
+		return !fault.Is(err, fault.Busy)
+	})
+	if behind != 2 || err != nil {
+		t.Errorf("a takeover sees %d secrets that are behind, want 2: %v", behind, err)
 	}
 	dc1.must(dc1.all.SetCut("dc1", dc2.Config.Region, false))
 	dc1.must(dc1.all.SetCut("dc1", "dc3", false))
