@@ -3,6 +3,7 @@
 package proxies
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -29,6 +30,20 @@ type body struct {
 
 func (b body) length() int { return b.pieces * b.size }
 
+const chunk = 32 << 10
+
+// cycle holds the bytes of a body. Copying and comparing slices of it is fast, also under the race detector.
+var cycle = func() []byte {
+	all := make([]byte, 251+chunk)
+	for i := range all {
+		all[i] = byte(i % 251)
+	}
+	return all
+}()
+
+// bytesAt returns the chunk of a body that starts at an offset.
+func bytesAt(offset int) []byte { return cycle[offset%251:][:chunk] }
+
 // write calls after with the number of bytes that it has written, and stops if that returns false.
 func (b body) write(s *stage, w io.Writer, after func(written int) bool) bool {
 	piece := make([]byte, b.size)
@@ -36,8 +51,8 @@ func (b body) write(s *stage, w io.Writer, after func(written int) bool) bool {
 		if n > 0 {
 			s.pause(b.pause)
 		}
-		for i := range piece {
-			piece[i] = byte((n*b.size + i) % 251)
+		for i := 0; i < b.size; i += chunk {
+			copy(piece[i:], bytesAt(n*b.size+i))
 		}
 		if _, err := w.Write(piece); err != nil || !after((n+1)*b.size) {
 			return false
@@ -49,15 +64,13 @@ func (b body) write(s *stage, w io.Writer, after func(written int) bool) bool {
 // read returns "complete", "failed" after an error, or how a body that ended normally is wrong.
 func (b body) read(s *stage, r io.Reader, count *atomic.Int64) string {
 	s.pause(b.lag)
-	buffer := make([]byte, 32<<10)
+	buffer := make([]byte, chunk)
 	for offset := 0; ; {
 		n, err := r.Read(buffer)
-		for _, got := range buffer[:n] {
-			if got != byte(offset%251) {
-				return "corrupt"
-			}
-			offset++
+		if !bytes.HasPrefix(bytesAt(offset), buffer[:n]) {
+			return "corrupt"
 		}
+		offset += n
 		count.Add(int64(n))
 		switch {
 		case err == nil:
