@@ -63,7 +63,10 @@ func TestUsage_ReadHeap(t *testing.T) {
 		t.Errorf("the heap without the database is %d (%v), want about %d", rest, err, others)
 	}
 	info, _ := debug.ReadBuildInfo()
-	if onHeap := slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"}); onHeap != (u.Database >= memTable) {
+	onHeap := slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"})
+	// Under the race detector, Pebble chooses its allocator at random.
+	random := slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+	if !random && onHeap != (u.Database >= memTable) {
 		t.Errorf("the database has %d bytes of the heap, with a memtable of %d; built without cgo: %v", u.Database, memTable, onHeap)
 	}
 	if err := u.readHeap("heap profile: 0: 0 [0: 0] @ heap/1048576\n"); err == nil {
