@@ -2,12 +2,15 @@ package drive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"supercluster/chaos/history"
 	"supercluster/internal/base/fault"
 )
+
+var errDiscarded = errors.New("the client discarded the response")
 
 func (c *client) write(ctx context.Context, s Server, kind string, steps ...history.Step) {
 	c.send(ctx, s, &history.Call{Kind: kind, Steps: steps})
@@ -20,10 +23,14 @@ func (c *client) send(ctx context.Context, s Server, call *history.Call) {
 	log, pace := c.site.run.Log, &c.site.run.tier.Pace
 	id := log.Invoke(c.number, c.site.name, s.Name(), *call)
 	var unknown error
+	discard := pace.DiscardOneIn > 0 && c.random.IntN(pace.DiscardOneIn) == 0
 	for deadline := time.Now().Add(pace.KnowIn); s != nil; s = c.server() {
 		asking, cancel := context.WithTimeout(ctx, pace.Ask)
 		refused, revision, err := s.Write(asking, w)
 		cancel()
+		if err == nil && discard {
+			err, discard = errDiscarded, false
+		}
 		if err == nil {
 			c.seen = max(c.seen, revision)
 			log.OK(id, s.Name(), history.Answer{Refused: refused, Revision: revision})

@@ -138,6 +138,19 @@ func TestRun_AsksAgain(t *testing.T) {
 	}
 }
 
+// Clients that discard responses find a server that ignores request IDs, even if no fault loses a response.
+func TestRun_DiscardsResponses(t *testing.T) {
+	for _, c := range []struct {
+		oneIn           int
+		forgets, passes bool
+	}{{10, false, true}, {10, true, false}, {0, true, true}} {
+		_, r, _, _ := ran(t, func(w *toy) { w.run.tier.Pace.DiscardOneIn, w.forgets = c.oneIn, c.forgets })
+		if r.Passed() != c.passes || (r.Violations == 0) != c.passes {
+			t.Errorf("%+v: %s", c, text(r))
+		}
+	}
+}
+
 // While a region is held no client of it asks; while its watches are slow they are behind. In real time: who waits for a
 // region that is held waits for a lock, and virtual time stands still then.
 func TestRun_HoldAndSlow(t *testing.T) {

@@ -47,6 +47,8 @@ type Pace struct {
 	Resume    time.Duration // until it goes on
 	Calm      time.Duration // of writes after the last fault
 	TTL       time.Duration // of the shortest lease; others have two or three times as much
+	// DiscardOneIn makes clients discard the response to one in this many writes, and repeat the write. Zero discards none.
+	DiscardOneIn int
 }
 
 // World is everything of one run that a tier owns.

@@ -21,6 +21,7 @@ type toy struct {
 	fails   error // of the start
 	loses   int   // every so manieth write is acknowledged and not done
 	mumbles int   // every so manieth write is done, and nobody hears of it
+	forgets bool  // a repeated write is applied again
 	takes   time.Duration
 	stuck   string // why nothing comes back after a fault
 	kept    string
@@ -121,7 +122,7 @@ func (r *toyRegion) Write(_ context.Context, write *Write) (refused bool, revisi
 	w := r.world
 	w.ask()
 	defer w.mu.Unlock()
-	if again := w.done[write.RequestID]; again != nil {
+	if again := w.done[write.RequestID]; again != nil && !w.forgets {
 		return again.refused, again.revision, nil
 	}
 	w.writes++

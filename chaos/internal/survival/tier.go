@@ -63,6 +63,7 @@ func tier(binary *string) *drive.Tier {
 			Ask: askFor, KnowIn: 10 * time.Second, AskAgain: 50 * time.Millisecond,
 			RestLeast: 10 * time.Millisecond, RestMost: 120 * time.Millisecond,
 			Follow: 2 * time.Second, Resume: 50 * time.Millisecond, Calm: time.Second, TTL: 2 * time.Second,
+			DiscardOneIn: 10, // short faults rarely lose the response to a committed write
 		},
 		Group: &check.Group{Moving: movingStore},
 		World: func(run *drive.Run) (drive.World, error) {
