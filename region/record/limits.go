@@ -3,7 +3,7 @@ package record
 // Limits that all versions must apply alike. A refusal names its limit.
 const (
 	// FeatureLevel is the highest level of entries that this version can apply.
-	FeatureLevel uint32 = 8
+	FeatureLevel uint32 = 9
 	// BaseLevel is the level of released versions that do not report theirs. Every node of a region can apply it.
 	BaseLevel uint32 = 4
 	// LevelHardened is the first level that release 810831a cannot apply. docs/internals/formats.md lists the
@@ -14,6 +14,8 @@ const (
 	LevelRecovery uint32 = 7
 	// LevelSurvival is the first level that release 0.4.0 cannot apply.
 	LevelSurvival uint32 = 8
+	// LevelSafeDefaults is the first level that release 0.5.0 cannot apply.
+	LevelSafeDefaults uint32 = 9
 
 	// MaxOps bounds the operations of an entry and of each list of a transaction.
 	MaxOps = 1024
