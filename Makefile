@@ -58,8 +58,8 @@ endif
 
 lean-build: build # keeps the settings above out of the environment of `make run`
 
-released: # the earlier releases, from which tests upgrade
-	tools/test.sh compile
+released: # the previous release, from which tests upgrade
+	tools/released.sh bin/supercluster-previous
 
 lean-flags: # for .ci/run, in which the linters and tools share these packages too
 	@echo "$(LEAN_FLAGS)"
@@ -79,7 +79,7 @@ test-ui: tools build ## test the web UI in Chromium; SHORT=1 skips the tests tha
 test-clients: tools build ## test the Python, Node.js and Rust libraries and their packages, then run the scenarios against all four clients; SHORT=1 runs only each library's tests
 	tools/clients.sh $(if $(SHORT),short,test)
 
-test-clients-released: build ## run the tests and scenarios of the last release's client libraries against bin/supercluster; RELEASE=COMMIT selects another
+test-clients-released: build ## run the tests and scenarios of the last release's client libraries against bin/supercluster
 	tools/clients.sh released
 
 test-programs: build ## test the etcd and Consul APIs with kube-apiserver, Patroni, Traefik, Prometheus, consul-template, both CLIs and client libraries (requires micromamba and Maven); SHORT=1 runs the short form
@@ -165,10 +165,7 @@ pgo: build tools ## regenerate tools/server.pgo from profiles of the benchmarks,
 chaos: build tools released ## run 20 fault plans in one process, then leader failures, upgrades, node replacement and a global rate limit (8 minutes)
 	$(CHAOS) inproc --seeds 20
 	$(CHAOS) leaders --binary bin/supercluster
-	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-released
-	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-level5
-	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-level6
-	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-level7
+	$(CHAOS) members --binary bin/supercluster
 	$(CHAOS) catch-up --binary bin/supercluster --records 100000
 	$(CHAOS) rates --binary bin/supercluster --rate 500 --window 8s
 

@@ -4,7 +4,7 @@
 # `gate` and `release` build the previous release once, unless BASELINE names a server binary to compare with.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=e347c32
+release=7979c4296
 name=${1:?"which benchmark: write, batch, read, etcd, registry, xds, fleet, replicas, envoy, traffic, features, builtin, mesh, sidecars, redirect, guard, waf, policies, client, secrets, start, federation, survival, release, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi

@@ -4,7 +4,7 @@
 #   tools/clients.sh lint      linters and type checkers
 #   tools/clients.sh short     each library's tests
 #   tools/clients.sh test      each library's tests and package, then the scenarios with every client
-#   tools/clients.sh released  the tests and scenarios of the last release, or of the commit in RELEASE, with its four libraries and the current server
+#   tools/clients.sh released  the tests and scenarios of the last release, with its four libraries and the current server
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
@@ -20,7 +20,7 @@ lint_docs_tool() {
 	$bin/mypy --strict --ignore-missing-imports --cache-dir client/python/.mypy_cache tools/docs
 }
 
-release=${RELEASE:-e347c32}
+release=7979c4296
 
 # enter_release changes to a new copy of the release.
 enter_release() {

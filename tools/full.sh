@@ -26,11 +26,11 @@ everything+=' internal/dev/testrun/'
 parts="
 tests              | the unit, end-to-end and integration tests      | test-all             | $product test/ chaos/ bench/ kubernetes/ deploy/ docs/ README.md
 long               | the full tier of most packages                  | tier-long            | $product test/ chaos/ bench/ kubernetes/ deploy/ docs/
-long-commands      | that of test/cli, with older releases           | tier-long-commands   | $product test/cli/ docs/ tools/overlay.sh
+long-commands      | that of test/cli                                | tier-long-commands   | $product test/cli/ docs/ tools/overlay.sh
 long-node          | that of test/node                               | tier-long-node       | $product test/node/
 long-engines       | that of test/engines                            | tier-long-engines    | $traffic test/engines/
 long-federation    | that of federation                              | tier-long-federation | $regions
-long-chaos         | rolling upgrades from older releases            | tier-long-chaos      | $regions api/ cmd/ chaos/
+long-chaos         | leader failures, and the data of every release  | tier-long-chaos      | $regions api/ cmd/ chaos/
 comparisons        | comparisons with Consul, NGINX and HAProxy      | tier-comparisons     | $apis $traffic migrate/ test/differential/ test/proxies/
 race               | most packages under the race detector           | tier-race            | $product bench/
 race-suites        | the suites in test and chaos, likewise          | tier-race-suites     | $store test/ chaos/
@@ -53,8 +53,7 @@ fuzz-rest          | the other fuzz targets, likewise                | fuzz FUZZ
 ui                 | all browser tests                               | test-ui              | ui/ api/ cmd/supercluster/demo/ tools/ui.sh
 docs               | the site of the manual, and its links           | docs                 | docs/ .*\.md$ tools/docs
 clients            | the client libraries and their scenarios        | test-clients         | client/ api/ internal/protocol/batch/ internal/global/ tools/clients.sh
-clients-released   | those of 0.4.0, against the current server      | test-clients-released | $apis tools/clients.sh
-clients-older      | those of 0.3.0, likewise                        | test-clients-released RELEASE=5ca196e | $apis tools/clients.sh
+clients-released   | those of 0.5.0, against the current server      | test-clients-released | $apis tools/clients.sh
 programs           | third-party programs                            | test-programs        | $apis migrate/ test/programs/ test/node/ conformance/consul/ tools/third-party.sh
 conformance        | the suites of etcd and Consul                   | test-etcd test-consul test-etcd-differential | $apis conformance/ tools/etcd-
 deploy             | packages, the image and the chart               | test-deploy          | deploy/ cmd/ node/ internal/config/ docs/ tools/version.sh

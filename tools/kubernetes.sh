@@ -88,16 +88,12 @@ if [ "$form" = full ]; then
 	go build -ldflags=-w -o "$work/traffic" ./test/kubernetes/testdata/traffic
 	LD_LIBRARY_PATH=$PWD/.tools/bench/redis/usr/lib/x86_64-linux-gnu "$cluster" image programs:test "$work/traffic" \
 		.tools/bench/redis/usr/bin/redis-{server,cli} "$CLUSTER_TOOLS"/conda/bin/etcd{,ctl} >"$work/programs.tar"
-	tools/released.sh bin/supercluster-level6 5ca196e
-	install -D bin/supercluster-level6 "$work/0.3.0/usr/bin/supercluster"
-	tools/released.sh bin/supercluster-level7 e347c32
-	install -D bin/supercluster-level7 "$work/0.4.0/usr/bin/supercluster"
-	go build -C .tools/released/e347c32/internal/kube -trimpath -buildvcs=false -ldflags=-w -o "$work/0.4.0/usr/bin/" ./cmd/supercluster-controller
-	for release in 0.3.0 0.4.0; do
-		install -d -m 1777 "$work/$release/tmp"
-		"$cluster" pack supercluster:$release "$work/$release" \
-			'{"User": "65532:65532", "Entrypoint": ["/usr/bin/supercluster"], "Env": ["PATH=/usr/bin", "HOME=/tmp"]}' >"$work/$release.tar"
-	done
+	tools/released.sh bin/supercluster-previous
+	install -D bin/supercluster-previous "$work/previous/usr/bin/supercluster"
+	go build -C .tools/released/7979c4296/kubernetes -trimpath -buildvcs=false -ldflags=-w -o "$work/previous/usr/bin/" ./cmd/supercluster-controller
+	install -d -m 1777 "$work/previous/tmp"
+	"$cluster" pack supercluster:previous "$work/previous" \
+		'{"User": "65532:65532", "Entrypoint": ["/usr/bin/supercluster"], "Env": ["PATH=/usr/bin", "HOME=/tmp"]}' >"$work/previous.tar"
 fi
 echo "built the images after $SECONDS s"
 

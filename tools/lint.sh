@@ -5,7 +5,7 @@
 #   tools/lint.sh PACKAGE...   only these directories, of any module: tools/lint.sh ./dns ./kubernetes/...
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=e347c32
+release=7979c4296
 
 # Cached findings contain absolute paths, but with -trimpath their keys do not. This setting allows no import. It only adds the
 # directory to the keys of our own packages, so that clones can share the results for dependencies.

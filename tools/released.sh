@@ -9,7 +9,7 @@ if [ "${1:-}" = --optimized ]; then
 	flags=(-pgo=tools/server.pgo "-ldflags=-s -w")
 	shift
 fi
-commit=${2:-e347c32} # docs/internals/formats.md lists the releases with their feature levels
+commit=${2:-7979c4296} # docs/internals/formats.md lists the releases with their feature levels
 out="$PWD/$1"
 if ! git rev-parse --quiet --verify "$commit^{commit}" >/dev/null 2>&1; then
 	rm -f "$out"

@@ -6,7 +6,6 @@
 #   tools/test.sh race-core    the unit tests of region, federation, xds and proxy under the race detector
 #   tools/test.sh all          both of these
 #   tools/test.sh prepare      only compiles the dependencies of race-core
-#   tools/test.sh compile      only builds the earlier releases
 #   tools/test.sh cover        every tier except the full one, with a report of the coverage
 #   tools/test.sh run ARG...   passes the arguments to internal/dev/testrun: tools/test.sh run integration ./dns
 #
@@ -15,7 +14,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
 export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
-export RELEASED_SUPERCLUSTER="$PWD/bin/supercluster-released" LEVEL5_SUPERCLUSTER="$PWD/bin/supercluster-level5"
+export PREVIOUS_SUPERCLUSTER="$PWD/bin/supercluster-previous"
+export LEVEL4_SUPERCLUSTER="$PWD/bin/supercluster-level4" LEVEL5_SUPERCLUSTER="$PWD/bin/supercluster-level5"
 export LEVEL6_SUPERCLUSTER="$PWD/bin/supercluster-level6" LEVEL7_SUPERCLUSTER="$PWD/bin/supercluster-level7"
 
 go build -o .tools/testrun ./internal/dev/testrun
@@ -64,14 +64,16 @@ comparisons=(test/differential test/proxies)
 external=(conformance/... test/kubernetes test/programs)
 
 build_last_release() {
-	tools/released.sh bin/supercluster-level7 e347c32
+	tools/released.sh bin/supercluster-previous
 }
 
+# The releases before the last one only write data for this version to open.
 build_releases() {
 	build_last_release
-	tools/released.sh bin/supercluster-released 770a1c6
+	tools/released.sh bin/supercluster-level4 770a1c6
 	tools/released.sh bin/supercluster-level5 810831a
 	tools/released.sh bin/supercluster-level6 5ca196e
+	tools/released.sh bin/supercluster-level7 e347c32
 }
 
 build_next_release() {
@@ -146,9 +148,10 @@ cover() {
 }
 
 case "${1:-}" in
-compile | long | long-node | long-chaos | race | race-suites | race-node | race-regions | race-survival*) build_releases ;;
+long-node | long-chaos | race-suites | race-node) build_releases ;;
+long | race | race-regions | race-survival*) build_last_release ;;
 long-commands | race-commands)
-	build_releases
+	build_last_release
 	build_next_release
 	;;
 esac
@@ -162,7 +165,6 @@ all)
 	integration
 	race_core
 	;;
-compile) ;;
 prepare) with_cgo go list -race -export -test "${core[@]/#/./}" >/dev/null ;;
 long) full "${largest[@]/#/!}" "${alone[@]/#/!}" "${comparisons[@]/#/!}" "${external[@]/#/!}" ;;
 long-commands) full test/cli ;;
@@ -196,5 +198,5 @@ race-survival-rest) with_race_server race -run "${of_survival}[^A-L]" all test/n
 race-proxy) at_once=1 with_race_server run -run '^Test(HTTP2Clients|Peers)_' full test/builtin test/proxies ;;
 seeds-consul) SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul all test/differential ;;
 seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -run TestOperatorActions all federation ;;
-*) echo "tools/test.sh has no command \"$1\"" >&2 && sed -n '4,13s/^#//p' tools/test.sh >&2 && exit 2 ;;
+*) echo "tools/test.sh has no command \"$1\"" >&2 && sed -n '4,12s/^#//p' tools/test.sh >&2 && exit 2 ;;
 esac

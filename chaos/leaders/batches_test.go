@@ -21,10 +21,10 @@ import (
 	"supercluster/internal/testutil/wait"
 )
 
-// A Go client writes through a node of this version in a region of 0.3.0, and through the older nodes once
-// that one is killed. Each write expects the revision of the one before, so a lost or repeated write is a conflict.
+// A Go client writes through a node of this version in a region of the previous release, and through the older nodes
+// once that one is killed. Each write expects the revision of the one before, so a lost or repeated write is a conflict.
 func TestBatchesInAMixedRegion(t *testing.T) {
-	released, current := binaries(t, "LEVEL6_SUPERCLUSTER")
+	released, current := binaries(t, "PREVIOUS_SUPERCLUSTER")
 	region, err := procs.GroupFor(t).StartRegion(t.Context(), released, 3)
 	if err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ type lifetime struct {
 func MembersScene(f *flag.FlagSet) func(context.Context) error {
 	l := &lifetime{}
 	f.StringVar(&l.binary, "binary", "bin/supercluster", "the server to test")
-	f.StringVar(&l.released, "released", "bin/supercluster-level7", "the version to upgrade from, as tools/released.sh builds it")
+	f.StringVar(&l.released, "released", "bin/supercluster-previous", "the version to upgrade from, as tools/released.sh builds it")
 	f.StringVar(&l.envoy, "envoy", "", "the Envoy to use; default: ENVOY_BIN, then .tools/bin/envoy, then PATH")
 	return func(ctx context.Context) error { return l.End(l.run(ctx), "chaos members:") }
 }
@@ -56,7 +56,7 @@ func (l *lifetime) run(ctx context.Context) (err error) {
 	}
 	first, acts := l.released, []func(context.Context) error{l.upgradeAndBack, l.replaceTwo, l.downAndUp}
 	if _, err := os.Stat(first); err != nil {
-		fmt.Println("SKIP the upgrade: there is no released version; run `tools/released.sh bin/supercluster-level7`")
+		fmt.Println("SKIP the upgrade: there is no released version; run `tools/released.sh bin/supercluster-previous`")
 		first, acts = l.binary, acts[1:]
 	}
 	if l.group, err = procs.NewGroup(); err != nil {
@@ -143,7 +143,7 @@ func (r *runner) command(ctx context.Context, args ...string) (string, error) {
 // upgradeAndBack upgrades all nodes with the feature level held, takes all back, and upgrades them for good.
 func (l *lifetime) upgradeAndBack(ctx context.Context) error {
 	var old *pb.GetStatusResponse
-	// A new region reaches the level of its version shortly after it starts. The first release reports no such level.
+	// A new region reaches the level of its version shortly after it starts.
 	if err := l.awaitNode(ctx, 0, func(s *pb.GetStatusResponse) bool { old = s; return s.GetFeatureLevel() >= s.GetVersionLevel() }); err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (l *lifetime) upgradeAndBack(ctx context.Context) error {
 		level                 uint32
 		environment           []string
 	}{
-		{"upgrade with a manual finish", l.binary, "", max(record.BaseLevel, old.GetFeatureLevel()), []string{"SUPERCLUSTER_UPGRADE_FINISH=manual"}},
+		{"upgrade with a manual finish", l.binary, "", old.GetFeatureLevel(), []string{"SUPERCLUSTER_UPGRADE_FINISH=manual"}},
 		{"go back", l.released, old.GetVersion(), old.GetFeatureLevel(), nil},
 		{"upgrade", l.binary, "", record.FeatureLevel, nil},
 	} {

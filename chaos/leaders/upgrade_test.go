@@ -25,12 +25,13 @@ type release struct {
 	level            uint32
 }
 
-// releases lists every release, oldest first.
+// releases lists every release, oldest first. The data of each must open, but only the last runs beside this version.
 var releases = []release{
-	{"770a1c6", "RELEASED_SUPERCLUSTER", 4},
+	{"770a1c6", "LEVEL4_SUPERCLUSTER", 4},
 	{"810831a", "LEVEL5_SUPERCLUSTER", 5},
 	{"5ca196e", "LEVEL6_SUPERCLUSTER", 6},
 	{"e347c32", "LEVEL7_SUPERCLUSTER", 7},
+	{"7979c4296", "PREVIOUS_SUPERCLUSTER", 8},
 }
 
 // fromEach runs a test once for each of the releases, with its feature level.

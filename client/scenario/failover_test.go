@@ -70,7 +70,7 @@ func startSingle(t *testing.T, binary, name string) *region {
 	must(t, err)
 	t.Cleanup(func() { _, _ = r.admin.Close(), n.process.Kill() })
 	n.admin = r.admin
-	r.prints(t, "feature level 8", "status")
+	r.prints(t, "feature level 9", "status")
 	return r
 }
 

@@ -13,8 +13,8 @@ if [ -z "${DIST:-}" ]; then
 	export DIST=$WORK/dist
 	make release
 fi
-tools/released.sh bin/supercluster-level7
-export RELEASED=$PWD/bin/supercluster-level7
+tools/released.sh bin/supercluster-previous
+export RELEASED=$PWD/bin/supercluster-previous
 mkdir "$WORK/bin"
 tar -xzf "$DIST"/*_"${PLATFORMS/\//_}".tar.gz -C "$WORK/bin"
 # Processes, mounts and networks of the tests end with these namespaces, and reach nothing outside.

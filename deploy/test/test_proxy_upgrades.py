@@ -11,7 +11,7 @@ DEB = "dpkg -i /dist/*_$(dpkg --print-architecture).deb"
 RPM = "rpm --nodeps %s /dist/*.$(uname -m).rpm"  # on Debian, rpm's database does not know that useradd is installed
 EDGE, FILE = "supercluster-proxy@edge", "/etc/supercluster-proxy/edge/lb.yaml"
 UPGRADED = "was upgraded without closing its ports"
-RELEASE = "e347c32"  # 0.4.0, whose binary is $RELEASED
+RELEASE = "7979c4296"  # 0.5.0, whose binary is $RELEASED
 
 
 class Proxies(unittest.TestCase):
@@ -145,7 +145,7 @@ ExecReload=/bin/sh -c 'kill -HUP $$MAINPID'""")
             self.assertNotEqual(pid, self.show("MainPID"))
         self.assertTrue(socket.works())
 
-    @unittest.skipUnless(os.path.exists(os.environ["RELEASED"]), "this clone lacks the commit of release 0.4.0")
+    @unittest.skipUnless(os.path.exists(os.environ["RELEASED"]), "this clone lacks the commit of release 0.5.0")
     def test_upgrade_from_release(self):
         old = folder()
         shutil.copy(os.environ["RELEASED"], old / "supercluster")
@@ -153,25 +153,15 @@ ExecReload=/bin/sh -c 'kill -HUP $$MAINPID'""")
         self.install("""dpkg-deb -R /dist/*_$(dpkg --print-architecture).deb /root/old; cd /root/old
             cp /old/supercluster usr/bin; cp /old/*.service usr/lib/systemd/system; cp /old/postinstall.sh DEBIAN/postinst
             DEBIAN/preinst; chgrp supercluster-proxy etc/supercluster-proxy
-            sed -i 's/^Version: .*/Version: 0.4.0-1/' DEBIAN/control; dpkg-deb -Znone -b /root/old
+            sed -i 's/^Version: .*/Version: 0.5.0-0/' DEBIAN/control; dpkg-deb -Znone -b /root/old
             dpkg -i /root/old.deb""", bind(old, "/old", True))
         self.start()
         self.write("/etc/systemd/system/supercluster-proxy@other.service.d/mine.conf", "[Service]\nNotifyAccess=all")
         self.start("other", 81)
         WebSocket(self), WebSocket(self, 81)
-        with Load("upgrade from 0.4.0", 80, 81):
-            self.sh(f"echo wrong >> {FILE}")
-            said = self.sh(DEB)
-            self.assertRegex(said, f"(?s){EDGE}.service was not upgraded.*lb.yaml:")
-            self.assertIn(f"other.service {UPGRADED}", said)
-            self.write(FILE, self.documents("edge", 80))
-            self.upgrades(DEB, EDGE, "supercluster-proxy@other")
-        # The older package restarts the proxies.
-        self.sh("dpkg -i /root/old.deb")
-        self.machine.until(f"[ -z \"$(systemctl list-jobs --no-legend)\" ] && systemctl is-active {EDGE}")
-        self.assertEqual("backend", self.sh("curl -fsS http://127.0.0.1/"))
-        with Load("upgrade after a downgrade"):
-            self.upgrades(DEB)
+        with Load("upgrade from 0.5.0, downgrade and upgrade", 80, 81):
+            for package in DEB, "dpkg -i /root/old.deb", DEB:
+                self.upgrades(package, EDGE, "supercluster-proxy@other")
 
     def test_reload(self):
         self.install(DEB)

@@ -112,9 +112,7 @@ func condition(cond string) (bool, error) {
 }
 
 // otherBuilds are the environment variables with the binaries of other versions.
-var otherBuilds = []string{
-	"NEXT_SUPERCLUSTER", "RELEASED_SUPERCLUSTER", "LEVEL5_SUPERCLUSTER", "LEVEL6_SUPERCLUSTER", "LEVEL7_SUPERCLUSTER",
-}
+var otherBuilds = []string{"NEXT_SUPERCLUSTER", "PREVIOUS_SUPERCLUSTER"}
 
 // withOthers leaves the scripts about other versions out when there is no build of those, and says so.
 func withOthers(t *testing.T, scripts []string) []string {

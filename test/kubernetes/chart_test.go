@@ -11,6 +11,8 @@ const (
 	installPage  = "docs/kubernetes/install.md"
 	exampleImage = "registry.example.org/supercluster:1"
 
+	releasedImage = "supercluster:previous"
+
 	federationValues = "federation.service.enabled=true,federation.service.type=ClusterIP,networkPolicy.peers[0].ipBlock.cidr=10.0.0.0/8"
 )
 
@@ -74,17 +76,20 @@ func reinstallChart(s *release, uninstall string) {
 	s.awaitCLI("before", "secret", "get", "db", "--field", "password")
 }
 
-// upgradeReleasedChart installs release 0.3.0 with its own Secrets and a gateway, and upgrades it with its values.
+// extractReleasedChart writes the chart of the previous release to the directory "released".
+func (r *rig) extractReleasedChart() {
+	r.sh(fmt.Sprintf("mkdir released; git -C %q archive 7979c4296:deploy/helm | tar -x -C released", r.must(filepath.Abs(root))))
+}
+
+// upgradeReleasedChart installs the previous release with its own Secrets and a gateway, and upgrades it with its values.
 func upgradeReleasedChart(r *rig, ownSecrets string) *release {
-	repository, err := filepath.Abs(root)
-	r.check(err)
-	r.sh(fmt.Sprintf("mkdir released; git -C %q archive 5ca196e:deploy/helm | tar -x -C released", repository))
+	r.extractReleasedChart()
 	s := &release{
 		rig: r.own("east"), name: "sc",
 		credentials: []string{"SUPERCLUSTER_CA=tls/ca.pem", "SUPERCLUSTER_CERT=tls/ops.pem", "SUPERCLUSTER_KEY=tls/ops.key"},
 	}
 	s.sh(strings.NewReplacer("mesh", "east", "dc1", "dc2", "deploy/helm", "released",
-		image, "supercluster:0.3.0,gateways.edge.tlsSecret=edge,gateways.edge.replicas=1").Replace(ownSecrets))
+		image, releasedImage+",gateways.edge.tlsSecret=edge,gateways.edge.replicas=1").Replace(ownSecrets))
 	s.awaitServers()
 	s.script(`echo '{kind: gateway, name: edge, listeners: [{name: http, port: 80}]}' | supercluster apply -f -
 supercluster tls issue edge --out tls

@@ -1,8 +1,6 @@
 package kubernetes
 
 import (
-	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -149,12 +147,12 @@ func sharedTLSPort(m *mesh) {
 	}
 }
 
-// Pods of release 0.4.0 keep running with their identities, bindings and intentions, and join their other Services.
+// Pods of the previous release keep running with their identities, bindings and intentions.
 func TestMeshUpgrade(t *testing.T) {
 	r := newRig(t, "mesh")
-	r.sh(fmt.Sprintf(`mkdir released; git -C %q archive e347c32:deploy/helm | tar -x -C released`, r.must(filepath.Abs(root))))
+	r.extractReleasedChart()
 	r.must(r.tryInstall("sc", "released", "--set",
-		"image=supercluster:0.4.0,controller.enabled=true,controller.sidecar.image="+envoyImage+","+smallController))
+		"image="+releasedImage+",controller.enabled=true,controller.sidecar.image="+envoyImage+","+smallController))
 	m := &mesh{region: &release{rig: r, name: "sc"}}
 	m.region.awaitServers()
 	m.region.ready("deployment/sc-controller")
@@ -174,7 +172,7 @@ func TestMeshUpgrade(t *testing.T) {
 			m.fails("other", fetch(host), "403 Forbidden")
 		}
 	}
-	check("web", "web-public")
+	check("primary", "web", "web-public")
 
 	m.region.upgrade("--set", "image="+image)
 	m.region.ready("deployment/sc-controller")

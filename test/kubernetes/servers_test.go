@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -50,14 +49,10 @@ kubectl -n %[1]s create secret generic identity --from-file=identity`, namespace
 
 func TestServers_Upgrades(t *testing.T) {
 	runServerSteps(t, "upgrades", []serverStep{
-		{"from 0.3.0", servers.upgradeReleased},
+		{"from the previous release", servers.upgradeLastRelease},
 		{"bad values", servers.refuseBadValues},
 		{"under load", servers.upgradeUnderLoad},
 	})
-}
-
-func TestServers_UpgradeFromLastRelease(t *testing.T) {
-	runServerSteps(t, "last-release", []serverStep{{"from 0.4.0", servers.upgradeLastRelease}})
 }
 
 func TestServers_Volumes(t *testing.T) {
@@ -93,39 +88,20 @@ func TestServers_Template(t *testing.T) {
 	s.awaitRefusal("sc-0", "sc-1", "sc-2")
 }
 
-func (s servers) upgradeReleased() {
-	s.sh(fmt.Sprintf(`mkdir released; git -C %q archive 5ca196e:deploy/helm | tar -x -C released`, s.must(filepath.Abs(root))))
-	s.must(s.tryInstall("sc", "released", "--set", "image=supercluster:0.3.0,"+serverSecrets))
-	s.awaitServers()
-	s.inPod("rbac", "init", "--config", "/etc/supercluster/server.yaml")
-	s.refuses("replicas=5", "replicas must stay at 3")
-	s.breakPod("sc-0")
-	s.await("2", "get", "statefulset/sc", "-o", "jsonpath={.status.readyReplicas}")
-	s.refuses("image="+image, "only 2 of 3 servers are ready")
-	s.kubectl("delete", "pod", "sc-0")
-	s.awaitServers()
-	s.must(s.tryUpgrade("--set", "backupSecret=missing,image="+image))
-	s.await("missing", "get", "pod/sc-2", "-o", "jsonpath={.spec.volumes}")
-	s.kubectl("get", "configmap", "sc") // the old pods mount it
-	s.helm("rollback", "sc")
-	s.awaitServers()
-	s.upgrade("--set", "image="+image)
-	s.sh(s.guide.next("Run commands in a pod"))
-	// Other checks of doctor depend on the machine.
-	if out, err := s.tryKubectl("exec", "sc-0", "--", "supercluster", "doctor", "--config", "/etc/supercluster/server.yaml"); !strings.Contains(out, "✓ configuration") {
-		s.t.Errorf("doctor: %s: %v", out, err)
-	}
-}
-
 func (s servers) upgradeLastRelease() {
-	s.sh(fmt.Sprintf(`mkdir released; git -C %q archive e347c32:deploy/helm | tar -x -C released`, s.must(filepath.Abs(root))))
-	s.must(s.tryInstall("sc", "released", "--set", "image=supercluster:0.4.0,"+serverSecrets))
+	s.extractReleasedChart()
+	s.must(s.tryInstall("sc", "released", "--set", "image="+releasedImage+","+serverSecrets))
 	s.awaitServers()
 	s.inPod("rbac", "init", "--config", "/etc/supercluster/server.yaml")
 	s.inPod("config", "put", "canary", "released")
 	s.upgrade("--set", "image="+image)
 	s.await("all nodes run", "exec", "sc-0", "--", "supercluster", "upgrade", "check")
 	s.reads("sc-2", "released")
+	s.sh(s.guide.next("Run commands in a pod"))
+	// Other checks of doctor depend on the machine.
+	if out, err := s.tryKubectl("exec", "sc-0", "--", "supercluster", "doctor", "--config", "/etc/supercluster/server.yaml"); !strings.Contains(out, "✓ configuration") {
+		s.t.Errorf("doctor: %s: %v", out, err)
+	}
 }
 
 func (s servers) installWithTokens() {

@@ -103,7 +103,7 @@ func TestConsulLock_LeaderIsKilled(t *testing.T) {
 	r.group = procs.GroupFor(t)
 	r.region, err = r.group.StartRegion(t.Context(), "supercluster", 3)
 	r.check(err)
-	r.await(`"feature_level": *8`, "status", "-o", "json")
+	r.await(`"feature_level": *9`, "status", "-o", "json")
 	leader, began := slices.Index(r.region.GRPC, r.region.Leader), time.Now()
 	kept, abandoned := r.session(leader, ""), r.session(leader, `{"TTL":"10s","Behavior":"delete","LockDelay":"2s"}`)
 	if !r.acquire(leader+1, "kept", kept) || !r.acquire(leader+1, "abandoned", abandoned) {

@@ -50,7 +50,7 @@ func TestDiscovery_LeaderIsKilled(t *testing.T) {
 	d.group = procs.GroupFor(t)
 	d.region, err = d.group.StartRegion(t.Context(), "supercluster", 3)
 	d.check(err)
-	d.await(`"feature_level": *8`, "status", "-o", "json")
+	d.await(`"feature_level": *9`, "status", "-o", "json")
 	c := webhookCLI{t, []string{"--server", strings.Join(d.region.GRPC, ",")}}
 	await := func(pattern, command string) string {
 		t.Helper()

@@ -39,7 +39,7 @@ func newDrill(t *testing.T, place procs.Place) *drill {
 	d.group = procs.GroupFor(t)
 	d.region, err = d.group.StartRegionAt(t.Context(), "supercluster", 1, place)
 	d.check(err)
-	d.await(`"feature_level": *8`, "status", "-o", "json")
+	d.await(`"feature_level": *9`, "status", "-o", "json")
 	return d
 }
 

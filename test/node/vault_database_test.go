@@ -489,7 +489,7 @@ func TestVaultEngines_LeaderIsKilled(t *testing.T) {
 	useSecretsKey(t)
 	d := &drill{T: t, group: procs.GroupFor(t)}
 	d.region = importOK(d.group.StartRegionAt(t.Context(), "supercluster", 3, procs.Place{Vault: true}))
-	d.await(`"feature_level": *8`, "status", "-o", "json")
+	d.await(`"feature_level": *9`, "status", "-o", "json")
 	leader := leaderOf(d)
 	token := strings.TrimSpace(string(importOK(exec.CommandContext(t.Context(), "supercluster", "rbac", "init", "--config", d.region.Configs[leader]).Output())))
 	node := func(i int) vaultEndpoint {

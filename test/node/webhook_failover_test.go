@@ -43,7 +43,7 @@ func TestWebhooks_LeaderIsKilled(t *testing.T) {
 	d.group = procs.GroupFor(t)
 	d.region, err = d.group.StartRegion(t.Context(), "supercluster", 3)
 	d.check(err)
-	d.await(`"feature_level": *8`, "status", "-o", "json")
+	d.await(`"feature_level": *9`, "status", "-o", "json")
 
 	r := testreceiver.Start(t)
 	var requests atomic.Int64
