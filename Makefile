@@ -14,7 +14,7 @@ RELEASE_FLAGS = -trimpath -buildvcs=false -pgo="$(PGO)"
 CHAOS = CGO_ENABLED=0 go run $(RELEASE_FLAGS) ./chaos
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots docs race lint format-check vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-survival chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots docs race lint format-check vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-survival chaos-bugs chaos-scenes chaos-power chaos-operator chaos-data chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -189,6 +189,10 @@ chaos-power: build ## inject 100 power losses and 100 corrupted bytes under writ
 
 chaos-operator: build ## run 10 sequences of operator actions against real three-node regions (30 minutes): FROM=seed make chaos-operator
 	$(CHAOS) operator --binary bin/supercluster --seeds 10 --from $(FROM)
+
+chaos-data: build ## run 100 sequences of moves and restores that update and read back all data (10 minutes): SEEDS=n FROM=seed make chaos-data
+	$(CHAOS) operator --binary bin/supercluster --parallel 4 \
+		--seeds $(if $(filter file,$(origin SEEDS)),100,$(SEEDS)) --from $(if $(filter file,$(origin FROM)),3001,$(FROM))
 
 chaos-moves: build ## move a home 200 times under 16 conditional writers, with packet loss and killed leaders
 	$(CHAOS) federation --binary bin/supercluster --kills 0 --keys 0 --relays 0 --moves 200

@@ -47,7 +47,7 @@ var scenes = []scene{
 	{"power", "cut the power of one server and of three at once, and corrupt the files of a replica; requires root", 0, power.Scene},
 	{"regions", "kill one region and partition another while Envoy and gRPC clients send requests; requires root", 10 * time.Minute, regions.Scene},
 	{"federation", "kill servers in three regions, partition a region while 100,000 keys change, and kill relays", 15 * time.Minute, federation.Scene},
-	{"operator", "run seeded operator actions, such as restores, adoptions and peer removals, against real three-node regions", 0, actions.Scene},
+	{"operator", "run seeded operator actions, such as restores, adoptions and peer removals, against real regions", 0, actions.Scene},
 	{"soak", "use every feature in three regions under random faults for 30 minutes, and check for lost writes and leaks", 0, soak.Scene},
 	{name: load.Backend, define: load.ServeBackend},
 	{name: load.Caller, define: load.Call},

@@ -78,6 +78,7 @@ chaos-bugs         | seeded bugs, which tests and faults must find   | chaos-bug
 chaos-scenes       | lost regions and long partitions                | chaos-scenes         | $regions chaos/
 chaos-power        | power loss and corrupted files                  | chaos-power          | $store chaos/
 chaos-operator     | restores, adoptions and removals of regions     | chaos-operator       | $regions secrets/ chaos/
+chaos-data         | moves and restores of every kind of data        | chaos-data           | $regions $apis chaos/
 chaos-moves        | moves of a home under writes                    | chaos-moves          | $regions chaos/
 soak               | every feature under random faults               | soak                 | $product chaos/
 "

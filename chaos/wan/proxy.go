@@ -3,6 +3,8 @@ package wan
 import (
 	"net"
 	"sync"
+
+	"supercluster/internal/testutil/procs"
 )
 
 // proxy is the network without root: each UDP server of a site has a public socket here.
@@ -28,16 +30,15 @@ func newProxy(carry func(from, to int, b []byte, send func([]byte))) *proxy {
 // expose finds a free port for a server of a site and opens its public socket.
 func (p *proxy) expose(site int) (listen, public string, err error) {
 	loopback := &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}
-	probe, err := net.ListenUDP("udp4", loopback)
+	ports, err := procs.FreePorts(1) // another socket could take an ephemeral port while the server restarts
 	if err != nil {
 		return "", "", err
 	}
 	conn, err := net.ListenUDP("udp4", loopback)
-	real := probe.LocalAddr().(*net.UDPAddr)
-	_ = probe.Close()
 	if err != nil {
 		return "", "", err
 	}
+	real := &net.UDPAddr{IP: loopback.IP, Port: ports[0]}
 	_ = conn.SetReadBuffer(4 << 20) // a smaller one only loses more
 	_ = conn.SetWriteBuffer(4 << 20)
 	e := &exposed{site: site, real: real, public: conn}

@@ -27,7 +27,6 @@ import (
 	"supercluster/internal/testutil/operator"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
-	"supercluster/region/record"
 )
 
 var sessionToken = regexp.MustCompile(`"session_token":\s*"([^"]+)"`)
@@ -40,6 +39,10 @@ type driver struct {
 	*fleet.Fleet
 	ctx    context.Context
 	binary string
+	// level is the feature level that a region must reach before it is used.
+	level uint32
+	// patience limits each wait for the regions.
+	patience time.Duration
 	// names has the original name of each region, by its ID and by each name that it has had.
 	names       map[string]string
 	invitations int
@@ -55,7 +58,10 @@ type driver struct {
 
 // start starts the regions, each with its own key for secrets. A plan with traffic also gets TLS and disks that can fail.
 func (d *driver) start(network *wan.WAN, plan operator.Plan) (err error) {
-	common := procs.Place{Settings: map[string]any{}}
+	common, size := procs.Place{Settings: map[string]any{}}, nodes
+	if plan.Data {
+		common.Settings, size = dataSettings(plan.Regions), 1
+	}
 	if plan.Traffic {
 		if err := errors.Join(d.useTLS(&common, plan.Regions), d.mountDisks(plan)); err != nil {
 			return err
@@ -68,8 +74,8 @@ func (d *driver) start(network *wan.WAN, plan operator.Plan) (err error) {
 		if err := os.WriteFile(path, base64.StdEncoding.AppendEncode(nil, key), 0o600); err != nil {
 			return err
 		}
-		sites = append(sites, fleet.Site{Name: name, Nodes: nodes, Adjust: func(p *procs.Place) {
-			p.TLS, p.Settings = common.TLS, maps.Clone(common.Settings)
+		sites = append(sites, fleet.Site{Name: name, Nodes: size, Adjust: func(p *procs.Place) {
+			p.TLS, p.Settings, p.Etcd, p.Vault = common.TLS, maps.Clone(common.Settings), plan.Data, plan.Data
 			p.Settings["secrets"] = map[string]string{"key": path}
 			if disks := d.disks[name]; disks != nil {
 				p.Data = func(n int) string { return filepath.Join(disks[n].Dir, "data") }
@@ -140,16 +146,16 @@ func (d *driver) awaitLevel(r *fleet.Region) error {
 	return d.retry(func(ctx context.Context) error {
 		r.Conns[0].ResetConnectBackoff()
 		s, err := pb.NewClusterServiceClient(r.Conns[0]).GetStatus(ctx, &pb.GetStatusRequest{})
-		if err == nil && s.GetFeatureLevel() < record.FeatureLevel {
+		if err == nil && s.GetFeatureLevel() < d.level {
 			err = fmt.Errorf("region %s is at feature level %d", r.Name, s.GetFeatureLevel())
 		}
 		return err
 	})
 }
 
-// retry repeats a call until it succeeds, for at most a minute.
+// retry repeats a call until it succeeds, or the patience has run out.
 func (d *driver) retry(call func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(d.ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(d.ctx, d.patience)
 	defer cancel()
 	return wait.Poll(ctx, wait.NoTimeout, 200*time.Millisecond, func() error { return call(ctx) })
 }
@@ -170,8 +176,12 @@ func (d *driver) command(args ...string) (string, error) {
 }
 
 func (d *driver) call(region string, args ...string) (string, error) {
+	return d.callWithin(8*time.Second, region, args...)
+}
+
+func (d *driver) callWithin(timeout time.Duration, region string, args ...string) (string, error) {
 	args = append(args, d.credentials...)
-	return d.command(append(args, "--server", strings.Join(d.region(region).GRPC, ","), "--timeout", "8s")...)
+	return d.command(append(args, "--server", strings.Join(d.region(region).GRPC, ","), "--timeout", timeout.String())...)
 }
 
 func (d *driver) Sleep(pause time.Duration) { lifecycle.Sleep(d.ctx, pause) }

@@ -1,6 +1,7 @@
 // Package actions runs the seeded operator actions of package operator against real regions of three
-// nodes. It acts through the CLI and observes through the API. The regions are connected by UDP
-// proxies on loopback, so only faults of disks require root. Nothing here may be called concurrently.
+// nodes, or of one for plans of data. It acts through the CLI and observes through the APIs. The regions
+// are connected by UDP proxies on loopback, so only faults of disks require root. Seeds can run in
+// parallel, and each belongs to one goroutine.
 package actions
 
 import (
@@ -10,11 +11,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"supercluster/chaos/disk"
 	"supercluster/chaos/wan"
 	"supercluster/internal/testutil/operator"
+	"supercluster/region/record"
 )
 
 // seedLimit bounds one seed, which usually takes a few minutes.
@@ -25,29 +30,36 @@ func Scene(f *flag.FlagSet) func(context.Context) error {
 	binary := f.String("binary", "bin/supercluster", "the server to test")
 	seeds := f.Uint64("seeds", 10, "number of seeds")
 	from := f.Uint64("from", 1, "the first seed")
+	parallel := f.Int("parallel", 1, "number of seeds that run at once")
+	patience := f.Duration("patience", 3*time.Minute, "how long to wait for the regions before a seed fails")
 	return func(ctx context.Context) error {
 		program, err := filepath.Abs(*binary)
 		if err != nil {
 			return err
 		}
-		failed := 0
+		var failed atomic.Int64
+		var running errgroup.Group
+		running.SetLimit(max(*parallel, 1))
 		for seed := *from; seed < *from+*seeds && ctx.Err() == nil; seed++ {
-			began, plan := time.Now(), operator.Generate(seed, true)
-			if err := run(ctx, program, plan); err != nil {
-				failed++
-				fmt.Printf("FAIL seed %d: %v\nrerun: go run ./chaos operator --seeds 1 --from %[1]d\n", seed, err)
-				continue
-			}
-			fmt.Printf("PASS seed %d: %d regions, %d actions, %.0f s\n", seed, len(plan.Regions), len(plan.Actions), time.Since(began).Seconds())
+			running.Go(func() error {
+				began, plan := time.Now(), operator.Generate(seed, true)
+				if err := run(ctx, program, plan, *patience); err != nil {
+					failed.Add(1)
+					fmt.Printf("FAIL seed %d: %v\nrerun: go run ./chaos operator --seeds 1 --from %[1]d\n", seed, err)
+					return err
+				}
+				fmt.Printf("PASS seed %d: %d regions, %d actions, %.0f s\n", seed, len(plan.Regions), len(plan.Actions), time.Since(began).Seconds())
+				return nil
+			})
 		}
-		if failed > 0 {
-			return fmt.Errorf("%d of %d seeds failed", failed, *seeds)
+		if running.Wait() != nil {
+			return fmt.Errorf("%d of %d seeds failed", failed.Load(), *seeds)
 		}
 		return ctx.Err()
 	}
 }
 
-func run(ctx context.Context, binary string, plan operator.Plan) (err error) {
+func run(ctx context.Context, binary string, plan operator.Plan, patience time.Duration) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, seedLimit)
 	defer cancel()
 	network, err := wan.NewProxy(plan.Regions...)
@@ -60,11 +72,14 @@ func run(ctx context.Context, binary string, plan operator.Plan) (err error) {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	d := &driver{ctx: ctx, binary: binary, dir: dir, names: map[string]string{}}
+	d := &driver{ctx: ctx, binary: binary, level: record.FeatureLevel, patience: patience, dir: dir, names: map[string]string{}}
 	d.disks, d.repairs = map[string][]*disk.Disk{}, map[string][]func() error{}
 	defer func() { err = errors.Join(err, d.close()) }()
 	if err := d.start(network, plan); err != nil {
 		return err
+	}
+	if plan.Data {
+		return runData(d, plan)
 	}
 	if err := d.setUp(); err != nil {
 		return fmt.Errorf("cannot federate the regions: %w", err)

@@ -42,6 +42,19 @@ const (
 	CutOneWay    // loses the packets to Peer, or to all regions if it is empty; Reconnect ends it
 	FailInstance // the instance of Service fails its requests and its check
 	MendInstance
+
+	Update       // writes a new version of every kind of data; Force first writes many other keys
+	Survive      // turns `survive: region` on, or changes the members; Region is the preferred one, and Peer the witness, if any
+	EndSurvival  // Region is the new home
+	BackupGroup  // Name
+	RestoreGroup // Name
+	Crash        // kills the servers, and starts them on their data
+	TakeImage    // Name; copies the data directory of a running server
+	RestoreImage // Name
+	RollBack     // Name; the other regions form a majority from their images, and Region must keep the writes that they lack
+	Put          // Name is the kind; RequestID
+	Repeat       // repeats the previous command, with its request ID; Force changes the value of a Put
+	Apply        // applies the documents as they were after the Update that Name identifies; Documents, RequestID
 	verbCount
 )
 
@@ -55,6 +68,8 @@ type Action struct {
 	Force        bool
 	NewAddresses bool
 	OnlyLeader   bool
+	// RequestID and Documents are set by RunData.
+	RequestID, Documents string
 	// Pause is the time between the action and the next check.
 	Pause time.Duration
 }
@@ -62,7 +77,7 @@ type Action struct {
 // Value returns the value of a write, which no other write has.
 func (a Action) Value() string { return fmt.Sprint("v", a.ID) }
 
-// Args returns the arguments of the CLI, or nil if the action is not a single call to a server.
+// Args returns the arguments of the CLI, or none if the action is not a single call to a server.
 func (a Action) Args() []string {
 	var line string
 	switch a.Verb {
@@ -104,10 +119,42 @@ func (a Action) Args() []string {
 	case Unfence:
 		line = "region unfence --yes"
 	default:
-		return nil
+		line = a.dataCommand()
 	}
 	return strings.Fields(line)
 }
+
+// dataCommand returns the command line of a verb that only plans of data have.
+func (a Action) dataCommand() string {
+	switch a.Verb {
+	case Survive:
+		line := "namespace federate default --survive region --home " + a.Region + " --regions " + strings.Join(membersBesides(a.Peer), ",")
+		if a.Peer != "" {
+			line += " --witness " + a.Peer
+		}
+		return line
+	case EndSurvival:
+		return "namespace federate default --survive node --home " + a.Region
+	case BackupGroup:
+		return "backup create --group --out " + a.BackupDir()
+	case Put:
+		value := a.Number()
+		if a.Name == KindSecret {
+			value = "value=" + value
+		}
+		return fmt.Sprintf("%s put %s %s --request-id %s", a.Name, Updated, value, a.RequestID)
+	case Apply:
+		return "apply -f " + a.DocumentFile() + " --request-id " + a.RequestID
+	default:
+		return ""
+	}
+}
+
+// Number returns the value of an Update or a Put, which no other action has. It is also a valid port.
+func (a Action) Number() string { return fmt.Sprint(1000 + a.ID) }
+
+// DocumentFile returns the file that Apply reads.
+func (a Action) DocumentFile() string { return "documents-" + a.Name + ".yaml" }
 
 // Separates reports whether a partition cuts the path between two regions.
 func (a Action) Separates(x, y string) bool {
@@ -164,6 +211,22 @@ func (a Action) String() string {
 		return "# the instance in " + a.Region + " fails"
 	case MendInstance:
 		return "# the instance in " + a.Region + " works"
+	case Update:
+		return fmt.Sprintf("# update all data to %s through %s (after many other keys: %t)", a.Number(), a.Region, a.Force)
+	case RestoreGroup:
+		return prompt + "backup restore " + a.BackupDir() + " --config NODE.yaml --group"
+	case Crash:
+		return "# kill the servers of " + a.Region + ", and start them"
+	case TakeImage:
+		return "# copy the disk of " + a.Region + " to image " + a.Name
+	case RestoreImage:
+		return "# start " + a.Region + " from image " + a.Name
+	case RollBack:
+		return "# cut " + a.Region + " off, start the others from image " + a.Name + ", write there, and end the cut\n" +
+			"# restore the group from the replica that " + a.Region + " has kept"
+	case Apply:
+		namespace, _, _ := strings.Cut(a.Documents, "\n")
+		return prompt + strings.Join(a.Args(), " ") + "   # with " + namespace
 	default:
 		return prompt + strings.Join(a.Args(), " ")
 	}

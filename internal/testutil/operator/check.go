@@ -23,6 +23,10 @@ const (
 	ServesRequests   Rule = "while a healthy, reachable instance exists, requests succeed again within 15 s"
 	EnforcesDenies   Rule = "a deny that has reached a surviving region reaches all clients, and never opens"
 	AllowsTakeover   Rule = "a region that cannot commit can be taken over"
+	ServesData       Rule = "after each step, every API returns the data that was acknowledged"
+	KeepsSetting     Rule = "the members and the setting of a surviving namespace change only when a command names the change"
+	RefusesMovedData Rule = "a former member does not serve an empty store"
+	KeepsLastReplica Rule = "a replica with writes that the others have lost is kept and reported"
 	Converges        Rule = "the regions converge"
 	Runs             Rule = "the regions start and respond"
 )

@@ -90,7 +90,7 @@ func TestCheckReading(t *testing.T) {
 	}
 }
 
-func TestGenerate_TenSeedsUseEveryVerb(t *testing.T) {
+func TestGenerate_SeedsUseEveryVerb(t *testing.T) {
 	used := map[Verb]bool{}
 	for seed := uint64(1); seed <= 10; seed++ {
 		p := Generate(seed, true)
@@ -104,6 +104,13 @@ func TestGenerate_TenSeedsUseEveryVerb(t *testing.T) {
 	for seed := range uint64(10) {
 		for _, a := range append(Generate(FirstMoveSeed+seed, true).Actions, Generate(FirstOutageSeed+seed, true).Actions...) {
 			if a.Verb >= MoveHome {
+				used[a.Verb] = true
+			}
+		}
+	}
+	for seed := range uint64(30) {
+		for _, a := range Generate(FirstDataSeed+seed, true).Actions {
+			if a.Verb >= Update {
 				used[a.Verb] = true
 			}
 		}

@@ -23,6 +23,8 @@ type Plan struct {
 	Actions []Action
 	// Traffic is set if the driver must run Service and its clients.
 	Traffic bool
+	// Data is set if the plan is for RunData instead of Run.
+	Data bool
 }
 
 type generator struct {
@@ -36,7 +38,11 @@ type generator struct {
 
 // Generate returns the plan of a seed, with three regions if it is odd and four if it is even. From
 // FirstOutageSeed, it has three, or two for every fifth seed. It withdraws Secret only if secrets is set.
+// From FirstDataSeed, it returns a plan of data.
 func Generate(seed uint64, secrets bool) Plan {
+	if seed >= FirstDataSeed {
+		return generateData(seed)
+	}
 	g := &generator{random: rand.New(rand.NewPCG(seed, 0)), secrets: secrets, backups: map[string][]string{}}
 	g.Regions = []string{"eu", "us", "ap", "sa"}[:4-seed%2]
 	if g.Traffic = seed >= FirstOutageSeed; g.Traffic {
@@ -234,7 +240,8 @@ func Shrink(p Plan, f *Failure, run func(Plan) *Failure) (Plan, *Failure) {
 	p.Actions = p.Actions[:f.Steps]
 	for size := max(len(p.Actions)/4, 1); size > 0; size /= 2 {
 		for end := len(p.Actions); end > 0; end = min(end-size, len(p.Actions)) {
-			shorter := Plan{p.Regions, slices.Delete(slices.Clone(p.Actions), max(end-size, 0), end), p.Traffic}
+			shorter := p
+			shorter.Actions = slices.Delete(slices.Clone(p.Actions), max(end-size, 0), end)
 			if again := run(shorter); again != nil && again.Rule == f.Rule {
 				p.Actions, f = shorter.Actions[:again.Steps], again
 			}
