@@ -270,7 +270,7 @@ func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) 
 	p.store, err = store.New(store.Config{
 		Dir: folder.StateDir(), Shard: 1, Replica: folder.Replica(), Restored: folder.Restored(), Log: r.log, Meter: r.cfg.Meter,
 		FS: r.cfg.State.FS, RingEvents: r.cfg.State.RingEvents,
-		Fatal: func(err error) { p.node.Fail(err) }, Leases: r.leases.Applied,
+		Fatal: func(err error) { p.node.Fail(err) }, Leases: r.leases.Applied, Erased: func() { p.node.EraseLog() },
 	})
 	if err == nil {
 		p.disk = p.store.DiskState

@@ -43,6 +43,13 @@ func (d *durable) position() (term, committed uint64) {
 	return d.term, d.committed
 }
 
+// lastIndex returns the index of the last entry that was written since the start, or else the commit index.
+func (d *durable) lastIndex() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return max(d.last, d.committed)
+}
+
 // saved notes an update that the log has written. Tan syncs those with entries, a snapshot or a new term.
 func (d *durable) saved(u *pb.Update) {
 	d.mu.Lock()

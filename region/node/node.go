@@ -55,6 +55,7 @@ type Node struct {
 	incoming incoming
 	backlog  backlog
 	bursts   bursts
+	erasure  erasure
 	running  chan struct{} // closed when the replica was started
 
 	hostMu   sync.RWMutex // held for reading by useHost
@@ -77,7 +78,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, leader: newLeaderCell(cfg.silent),
-		running: make(chan struct{}), failed: make(chan struct{}),
+		running: make(chan struct{}), failed: make(chan struct{}), erasure: erasure{wake: make(chan struct{}, 1)},
 	}
 	n.leader.timeout = n.timeout()
 	n.backlog.timeout = n.timeout()
@@ -160,6 +161,7 @@ func (n *Node) Run(ctx context.Context) error {
 	parts.Go(func() { n.grouper.run(inner, log) })
 	parts.Go(func() { n.reads.run(inner, log) })
 	parts.Go(func() { n.snapshotAfterBursts(inner) })
+	parts.Go(func() { n.eraseOnRequest(inner) })
 	if n.cfg.Folder.self().Joined() {
 		parts.Go(func() { n.watchLeader(inner) })
 	}

@@ -54,6 +54,7 @@ type Tuning struct {
 	LogTail       uint64
 	LogMemory     uint64
 	MaxGroups     int // of writes in flight
+	EraseDelay    time.Duration
 	// FS is the file system of the log.
 	FS config.IFS
 	// Sent is shown the Raft messages that this node sends.

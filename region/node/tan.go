@@ -23,11 +23,13 @@ func (tanFactory) Name() string { return tan.Factory.Name() }
 // Create opens the log.
 func (f tanFactory) Create(cfg config.NodeHostConfig, busy config.LogDBCallback, dirs, wals []string) (raftio.ILogDB, error) {
 	cfg.Expert.FS = newAheadFS(cfg.Expert.FS)
-	log, err := tan.Factory.Create(cfg, busy, dirs, wals)
+	open := func() (raftio.ILogDB, error) { return tan.Factory.Create(cfg, busy, dirs, wals) }
+	log, err := open()
 	if err != nil {
 		return nil, err
 	}
-	f.log.ILogDB, f.log.dirs = log, dirs
+	f.log.files = &tanFiles{db: log, open: open}
+	f.log.ILogDB, f.log.dirs = f.log.files, dirs
 	return f.log, nil
 }
 
@@ -48,6 +50,7 @@ const (
 // away for some seconds under load, the others elected one leader after the other and it never caught up.
 type tanLog struct {
 	raftio.ILogDB
+	files   *tanFiles
 	dirs    []string
 	durable durable
 	recent  recentReads

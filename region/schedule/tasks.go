@@ -150,7 +150,7 @@ func (w *worker) addChanges(ctx context.Context, a *archive.Archive) error {
 	}
 	entries, ok := w.store.Tail().After(end.Last)
 	if !ok {
-		w.breakChain(end.Chain, "the changes since the last backup exceed the node's in-memory buffer")
+		w.breakChain(end.Chain, "the changes since the last backup exceed the node's in-memory buffer, or include a destroyed secret")
 		return nil
 	}
 	if entries = slices.DeleteFunc(entries, func(e record.Applied) bool { return e.Index > h.AppliedIndex }); len(entries) > 0 {

@@ -15,6 +15,8 @@ type Outcome struct {
 	Commits []record.Commit
 	// Leases has the grants, renewals and ends of leases, in order.
 	Leases []record.LeaseChange
+	// Erased is the newest data revision whose secret version the entry has removed from the history, or 0.
+	Erased uint64
 }
 
 // limits are limits that tests reduce. All replicas must use the same, so they are part of the format.

@@ -47,6 +47,8 @@ func TestCorpus(t *testing.T) {
 
 		"level6-sessions.txt":        func(t *testing.T) []record.Entry { return proposed(sessionHistory(t).kept) },
 		"level6-sessions-random.txt": randomSessionEntries,
+
+		"level9-destroy.txt": func(t *testing.T) []record.Entry { return proposed(destroyHistory(t, record.LevelSafeDefaults).kept) },
 	}
 	if *update {
 		for name, make := range recordings {

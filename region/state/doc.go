@@ -10,7 +10,8 @@
 //	I2 an entry is applied as a whole, or Apply fails and the replica stops; nothing is skipped
 //	I3 each operation that changes something increases the revision of its shard by one; nothing else does
 //	I4 a key changes at most once in a revision, so (key, modify revision) is unique
-//	I5 a version that is visible at the compacted revision or later is never removed
+//	I5 a version that is visible at the compacted revision or later is never removed; only the deletion of a secret
+//	   version empties its values, see erase
 //	I6 a group or request id that ran once never runs again
 //
 // Apply must be called by one goroutine at a time. The reading functions may run concurrently with it on a Reader that shows

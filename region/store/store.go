@@ -49,6 +49,8 @@ type Config struct {
 	Fatal func(error)
 	// Leases, if set, is called with the changes of leases after they are published. It must not block.
 	Leases func([]record.LeaseChange)
+	// Erased, if set, is called when an entry has destroyed a secret version, which earlier entries of the log still contain.
+	Erased func()
 	Log    *slog.Logger
 	Meter  metric.Meter
 }

@@ -17,6 +17,8 @@ type Tail struct {
 	limit   int64
 	base    record.LogPoint // the entry before the first one; its checksum is 0 after a start or a snapshot
 	entries []tailEntry
+	// baseRevision is the data revision before the first entry.
+	baseRevision uint64
 	// added and dropped count bytes since the start.
 	added, dropped int64
 }
@@ -52,6 +54,9 @@ func (t *Tail) add(a record.Applied, before uint64, ops []record.Op, results []r
 		t.base = a.Point()
 		return
 	}
+	if len(t.entries) == 0 {
+		t.baseRevision = before
+	}
 	for i := 0; len(ops) > 1 && i < len(ops); i++ {
 		if txn := ops[i].Txn; (txn != nil && txn.Shard == record.ShardData || ops[i].Revoke != nil) && results[i].Revision == before+1 {
 			a.Cuts = append(a.Cuts, uint16(i+1))
@@ -65,9 +70,27 @@ func (t *Tail) add(a record.Applied, before uint64, ops []record.Op, results []r
 
 func (t *Tail) trim() {
 	for t.added-t.dropped > t.limit {
-		t.base, t.dropped = t.entries[0].Point(), t.entries[0].end
-		t.entries[0] = tailEntry{}
-		t.entries = t.entries[1:]
+		t.dropFirst()
+	}
+}
+
+func (t *Tail) dropFirst() {
+	t.base, t.baseRevision, t.dropped = t.entries[0].Point(), t.entries[0].After.Data, t.entries[0].end
+	t.entries[0] = tailEntry{}
+	t.entries = t.entries[1:]
+}
+
+// dropThrough drops the entry that wrote a data revision, and all before it. If a chain of backups lacks that entry, its next
+// backup is a full one.
+func (t *Tail) dropThrough(revision uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at, _ := slices.BinarySearchFunc(t.entries, revision, func(e tailEntry, r uint64) int { return cmp.Compare(e.After.Data, r) })
+	if at == len(t.entries) || at == 0 && t.baseRevision >= revision {
+		return
+	}
+	for range at + 1 {
+		t.dropFirst()
 	}
 }
 

@@ -85,6 +85,12 @@ func (s *Store) apply(e *sm.Entry, now *Published, b *batch) error {
 	b.add(out.Commits, len(e.Cmd))
 	s.leases = append(s.leases, out.Leases...)
 	s.tail.add(record.Applied{Index: e.Index, After: now.Positions, Entry: encoded}, before, entry.Ops, out.Results)
+	if out.Erased > 0 {
+		s.tail.dropThrough(out.Erased)
+		if s.cfg.Erased != nil {
+			s.cfg.Erased()
+		}
+	}
 	return nil
 }
 
