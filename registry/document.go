@@ -187,6 +187,14 @@ func ItemOf(kind record.Kind, m proto.Message) Item {
 	return Item{Ref{at, kind, instanceTitle(in)}, m}
 }
 
+// ItemIn returns the item of a resource whose record is known. Its message is nil if the resource is empty.
+func ItemIn(ref Ref, in *pb.Resource) Item {
+	if kind, m := resourceValue(in); kind != 0 {
+		return Item{ref, m.Interface()}
+	}
+	return Item{Ref: ref}
+}
+
 // ItemsOf returns the items of a request. No two may name the same record.
 func ItemsOf(documents []*pb.Document) ([]Item, error) {
 	items, first := make([]Item, len(documents)), make(map[Ref]int, len(documents))

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"iter"
@@ -92,7 +93,7 @@ func secretKind() Kind {
 		kind: record.KindSecret, event: pb.Kind_KIND_SECRET, words: Words{"secret", "secret", "secrets", nil}, name: secretspec.Name,
 		normal: func(m *pb.Secret) error {
 			m.Status, m.VaultMount = nil, ""
-			return secretspec.Check(m)
+			return cmp.Or(takeRemovals(record.KindSecret, m), secretspec.Check(m))
 		},
 	}
 	row := k.row()

@@ -137,6 +137,9 @@ func (s *ServiceView) occupies(i *InstanceView, port uint32) bool {
 }
 
 func normalService(out *pb.Service) error {
+	if err := takeRemovals(record.KindService, out); err != nil {
+		return err
+	}
 	if err := valid.UnreservedLabel("service.name", out.GetName()); err != nil {
 		return err
 	}

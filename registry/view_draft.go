@@ -19,6 +19,7 @@ import (
 type Draft struct {
 	// step stays open across writes, so a write does not copy what the one before it copied.
 	step   *step
+	base   *View
 	write  Write
 	atOnce bool
 	// together are the items of the current transaction.
@@ -32,7 +33,7 @@ type Draft struct {
 
 // NewDraft starts a draft. With atOnce, policies are written without the rollouts they ask for.
 func NewDraft(v *View, atOnce bool, w Write) *Draft {
-	return &Draft{step: begin(v), write: w, atOnce: atOnce, lastID: math.MaxUint32, nodeLists: map[NamespaceKey]*pb.Instance{}}
+	return &Draft{step: begin(v), base: v, write: w, atOnce: atOnce, lastID: math.MaxUint32, nodeLists: map[NamespaceKey]*pb.Instance{}}
 }
 
 // View returns the view with all writes so far. Its position is that of the original view.
@@ -88,6 +89,9 @@ func (d *Draft) Put(x Item) (op record.Op, stored proto.Message, err error) {
 	} else {
 		c := Condition{AtOnce: d.atOnce, firstRoute: !d.atOnce && d.step.next.getsFirstRoute(x, d.together)}
 		op, stored, err = PutResourceOp(d.step.next, x.Resource(), c, d.write)
+		if err == nil {
+			err = KeepProtections(d.base, x, op.Txn)
+		}
 	}
 	switch {
 	case err != nil:

@@ -122,6 +122,14 @@ func expecting(k record.Key, revision uint64) (compare []record.Compare, otherwi
 	return []record.Compare{unchanged(k, revision)}, []record.TxnOp{peek(k)}
 }
 
+// ExpectRevision returns the error of a write that expects a revision of a record which is at another one. It accepts any for 0.
+func ExpectRevision(k record.Key, current, expected uint64) error {
+	if expected == 0 {
+		return nil
+	}
+	return unmetCompare(unchanged(k, expected), record.Record{ModifyRevision: current})
+}
+
 // Outcome says whether a write did what it was for: a compare that did not hold is Exists or Conflict (with the
 // current revision), a delete of what does not exist NotFound, a status other than OK its kind. Transactions of
 // ConfigTxnOp are not for it: there a compare that does not hold is an answer (ConfigTxnAnswer).
@@ -182,6 +190,11 @@ func unmet(txn *record.Txn, res record.Result) error {
 // unmetCompare judges one compare that this package makes; nil: it holds.
 func unmetCompare(c record.Compare, now record.Record) error {
 	switch {
+	case c.Operator == record.CompareLess: // see KeepProtections
+		if now.ModifyRevision < c.Number {
+			return nil
+		}
+		return fault.New(fault.Conflict, "%s was modified concurrently", thing(c.Key)).WithHint("retry").WithRevision(now.ModifyRevision)
 	case c.Target == record.CompareCreateRevision && c.Number == 0:
 		if now.ModifyRevision == 0 {
 			return nil

@@ -33,7 +33,7 @@ func (w *Writes) Items(ctx context.Context, c *Caller, items []registry.Item, at
 		op, rolling, err = registry.PutItemsOp(v, items, atOnce, with)
 		return op, err
 	}, policies...)
-	if slices.ContainsFunc(items, func(x registry.Item) bool { return copiesStatus(x.Kind, x.Message) }) {
+	if slices.ContainsFunc(items, followsStored) {
 		res, err := w.outlastValues(ctx, func() (record.Result, error) { return w.Write(ctx, build) })
 		return res, rolling, err
 	}

@@ -161,7 +161,8 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 		return Written{}, err
 	}
 	staged := !cond.AtOnce && registry.WantsRollout(in)
-	if staged || ref.Kind == record.KindWebhook || copiesStatus(ref.Kind, in.GetCertificate()) { // the write depends on the stored version
+	item := registry.ItemIn(ref, in)
+	if staged || ref.Kind == record.KindWebhook || followsStored(item) { // the write depends on the stored version
 		if err := w.reads.CatchUp(ctx); err != nil {
 			return Written{}, err
 		}
@@ -170,6 +171,9 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 	out := Written{Writer: with.Writer}
 	build := func(v *registry.View) (op record.Op, err error) {
 		op, out.Message, err = registry.PutResourceOp(v, in, cond, with)
+		if err == nil && !cond.CreateOnly {
+			err = registry.KeepProtections(v, item, op.Txn)
+		}
 		return op, err
 	}
 	write := func() (_ record.Result, err error) {
@@ -181,7 +185,7 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 		return out.Result, err
 	}
 	var err error
-	if copiesStatus(ref.Kind, in.GetCertificate()) && cond.ExpectRevision == 0 && !cond.CreateOnly {
+	if followsStored(item) && cond.ExpectRevision == 0 && !cond.CreateOnly {
 		_, err = w.outlastValues(ctx, write)
 	} else {
 		_, err = write()

@@ -5,12 +5,11 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
+	"supercluster/registry"
 )
 
 // A write of the settings of a secret copies its status, so it conflicts with every write of a value.
@@ -20,10 +19,11 @@ const (
 	secretRetryPause = 5 * time.Millisecond
 )
 
-// copiesStatus reports whether a write is that of a secret or of a certificate with ACME settings, whose status the region also writes.
-func copiesStatus(kind record.Kind, m proto.Message) bool {
-	certificate, _ := m.(*pb.TLSCertificate)
-	return kind == record.KindSecret || certificate.GetAcme() != nil
+// followsStored reports whether a write is built from the stored record, and fails if that has changed. A secret and a certificate
+// with ACME settings copy its status, which the region also writes. Other items must keep its protections.
+func followsStored(x registry.Item) bool {
+	certificate, _ := x.Message.(*pb.TLSCertificate)
+	return x.Kind == record.KindSecret || certificate.GetAcme() != nil || registry.OmitsProtection(x.Message)
 }
 
 // outlastValues repeats such a write while one of its comparisons fails.
@@ -34,7 +34,7 @@ func (w *Writes) outlastValues(ctx context.Context, write func() (record.Result,
 			return res, err
 		}
 		if attempt == secretAttempts || !lifecycle.Sleep(ctx, rand.N(secretRetryPause)) {
-			return res, fault.Wrap(fault.Busy, err, "too many concurrent writes to the same secret or certificate").WithHint("nothing was changed; retry later")
+			return res, fault.Wrap(fault.Busy, err, "too many concurrent writes to the same resource").WithHint("nothing was changed; retry later")
 		}
 		if err := w.cfg.Views.Wait(ctx, record.Positions{Data: res.Revision}); err != nil {
 			return res, err

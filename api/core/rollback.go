@@ -112,7 +112,7 @@ func (f *Forwards) rollbackResource(ctx context.Context, c *Call, p *placed, hom
 			return nil, err
 		}
 		resp, err := f.hand(ctx, c, p, home, pb.ResourceService_PutResource_FullMethodName,
-			&pb.PutResourceRequest{Resource: in, ExpectRevision: r.GetExpectRevision(), AtOnce: true, Options: r.GetOptions()})
+			&pb.PutResourceRequest{Resource: registry.Replacement(in), ExpectRevision: r.GetExpectRevision(), AtOnce: true, Options: r.GetOptions()})
 		if err != nil {
 			return nil, err
 		}

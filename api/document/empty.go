@@ -89,6 +89,14 @@ func (d Document) checkEmpty(f protoreflect.FieldDescriptor, key, value *yaml.No
 	return nil
 }
 
+// noteNoRegions tells the API that `regions: []` in a secret is not an omission.
+func (d Document) noteNoRegions(m proto.Message) {
+	secret, ok := m.(*pb.Secret)
+	if ok && !d.generated && child(d.node, "regions") != nil && len(secret.GetRegions()) == 0 && !slices.Contains(secret.GetRemove(), "regions") {
+		secret.Remove = append(secret.Remove, "regions")
+	}
+}
+
 // isGenerated reports whether the API printed a document. It then has `meta`, or, if that was
 // filtered out, every field that the API always prints.
 func (d Document) isGenerated(of protoreflect.MessageDescriptor) bool {
@@ -97,7 +105,8 @@ func (d Document) isGenerated(of protoreflect.MessageDescriptor) bool {
 	}
 	for i := range of.Fields().Len() {
 		f := of.Fields().Get(i)
-		if !f.HasPresence() && f.Name() != "name" && child(d.node, string(f.Name())) == nil && child(d.node, f.JSONName()) == nil {
+		optional := f.HasPresence() || f.Name() == "name" || f.Name() == "remove"
+		if !optional && child(d.node, string(f.Name())) == nil && child(d.node, f.JSONName()) == nil {
 			return false
 		}
 	}

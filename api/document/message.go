@@ -40,6 +40,7 @@ func (d Document) Message(m proto.Message) error {
 		}
 		return d.fail(d.node, "%s", strings.TrimSpace(why))
 	}
+	d.noteNoRegions(m)
 	return nil
 }
 

@@ -4060,7 +4060,10 @@ paths:
         put:
             tags:
                 - ResourceService
-            description: PutResource creates or replaces a resource. Omitted fields are cleared.
+            description: |-
+                PutResource creates or replaces a resource. Omitted fields are cleared, but the write is rejected
+                 if that would remove the copies or the rotation of a secret, or the TLS of a service. See the
+                 field `remove` of those kinds.
             operationId: ResourceService_PutResource
             requestBody:
                 content:
@@ -4161,7 +4164,9 @@ paths:
         delete:
             tags:
                 - ResourceService
-            description: DeleteResource deletes a resource.
+            description: |-
+                DeleteResource deletes a resource, which RollbackResource can restore. A secret that has a value
+                 keeps its metadata, and its versions are unreadable until UndeleteSecretVersions restores them.
             operationId: ResourceService_DeleteResource
             parameters:
                 - name: kind
@@ -4211,6 +4216,11 @@ paths:
                   description: |-
                     Allows a placement change that hides visible records. Without it, such a request is rejected
                      with the number of affected records.
+                  schema:
+                    type: boolean
+                - name: destroy
+                  in: query
+                  description: Permanently removes a secret with its settings and all its versions. Not valid for other kinds.
                   schema:
                     type: boolean
             responses:
@@ -18231,6 +18241,15 @@ components:
                     description: |-
                         The path of the Vault mount that the secret belongs to. Empty if only its name decides that.
                          Output only.
+                remove:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Confirms that the write removes settings: `regions`, `rotation` or `rotation.every`. A write that
+                         omits one of them is rejected if the stored secret has it, unless this list names it. The list is
+                         not stored.
+                         Limit: at most 8 entries.
                 status:
                     allOf:
                         - $ref: '#/components/schemas/SecretStatus'
@@ -18252,7 +18271,7 @@ components:
             description: |-
                 A secret is a named, versioned set of encrypted fields. This resource has its settings and
                  metadata, and never its values: write those with `supercluster secret put`. Deleting the resource
-                 destroys all versions.
+                 makes all versions unreadable until they are undeleted.
         SecretHome:
             type: object
             properties:
@@ -18744,6 +18763,14 @@ components:
                         Keeps the letter case of the header names in responses, if both the instance and the client use HTTP/1.
                          For requests, set the same field of the gateway's listener. Requires feature level 8.
                          Default: `false`, so names are sent in lower case.
+                remove:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Confirms that the write removes a setting: `tls`. A write that omits `tls` is rejected if the stored
+                         service has it, unless this list names it. The list is not stored.
+                         Limit: at most 8 entries.
             description: |-
                 A service definition sets the protocol, named ports and TLS settings of a service. The definition
                  is optional: a service exists as soon as it has an instance, and uses the defaults until it is
@@ -20420,7 +20447,7 @@ components:
                         type: string
                     description: |-
                         The versions. If one of them is destroyed or not retained, nothing changes.
-                         Default: the current version.
+                         Default: the current version, and the versions that were deleted together with it.
                 ignore_missing:
                     type: boolean
                     description: Skips the versions that are destroyed or not retained.

@@ -13,6 +13,13 @@ import (
 	"supercluster/region/record"
 )
 
+// SecretValues serves the values of secrets. Package api/secrets implements it.
+type SecretValues interface {
+	pb.SecretServiceServer
+	// DeleteSecret is DeleteResource for a secret that is not destroyed.
+	DeleteSecret(ctx context.Context, req *pb.DeleteResourceRequest) (*pb.DeleteResourceResponse, error)
+}
+
 // Region is the replicated store. Package region implements it.
 type Region interface {
 	core.Region

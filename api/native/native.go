@@ -38,7 +38,7 @@ type Config struct {
 	// Subscriptions serves SubscriptionService.
 	Subscriptions pb.SubscriptionServiceServer
 	// SecretValues serves SecretService, and KeyRing serves KeyRingService.
-	SecretValues pb.SecretServiceServer
+	SecretValues SecretValues
 	KeyRing      pb.KeyRingServiceServer
 	// These serve the services of the mesh.
 	MeshCA     pb.MeshCAServiceServer

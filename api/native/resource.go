@@ -157,6 +157,12 @@ func (r resourceService) DeleteResource(ctx context.Context, req *pb.DeleteResou
 	if err != nil {
 		return nil, err
 	}
+	if ref.Kind == record.KindSecret && !req.GetDestroy() {
+		return r.api.cfg.SecretValues.DeleteSecret(ctx, req)
+	}
+	if ref.Kind != record.KindSecret && req.GetDestroy() {
+		return nil, fault.Field("destroy", "applies only to secrets").WithHint("remove it")
+	}
 	warnings, before := r.api.placementWarnings(ctx, ref, nil), r.api.cfg.Views.View()
 	header, err := r.delete(ctx, ref, req.GetExpectRevision(), req.GetOptions(), req.GetForce())
 	if err != nil {
@@ -225,9 +231,9 @@ func (r resourceService) RollbackResource(ctx context.Context, req *pb.RollbackR
 	if err != nil {
 		return nil, err
 	}
-	dropped := append(r.api.droppedSettings(ref, in.GetSecret()), r.api.placementWarnings(ctx, ref, in)...)
-	before := r.api.cfg.Views.View()
-	header, answer, err := r.put(ctx, ref, in, registry.Condition{ExpectRevision: req.GetExpectRevision(), AtOnce: true}, req.GetOptions(), req.GetForce())
+	dropped, before := r.api.placementWarnings(ctx, ref, in), r.api.cfg.Views.View()
+	cond := registry.Condition{ExpectRevision: req.GetExpectRevision(), AtOnce: true}
+	header, answer, err := r.put(ctx, ref, registry.Replacement(in), cond, req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err
 	}

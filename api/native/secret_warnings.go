@@ -25,15 +25,13 @@ func (api *API) droppedSettings(ref registry.Ref, m *pb.Secret) (all []string) {
 		return nil
 	}
 	old := stored.Message
-	if regions := droppedRegions(v, old, m); len(regions) > 0 {
+	if regions := droppedRegions(v, old, m); len(regions) > 0 && len(m.GetRegions()) > 0 {
 		all = append(all, fmt.Sprintf("this removes the copy of the secret in %s; to keep it, list the region in `regions`", strings.Join(regions, ", ")))
 	}
 	for _, s := range []struct {
 		dropped       bool
 		field, effect string
 	}{
-		{old.GetRotation() != nil && m.GetRotation() == nil, "rotation", "the secret is no longer rotated"},
-		{old.GetRotation().GetEvery() != nil && m.GetRotation() != nil && m.GetRotation().GetEvery() == nil, "rotation.every", "the secret is rotated only on request"},
 		{old.GetTtl() != nil && m.GetTtl() == nil, "ttl", "new versions do not expire"},
 		{old.GetRequireVersion() && !m.GetRequireVersion(), "require_version", "writes no longer have to state a version"},
 		{old.GetMaxVersions() > secretspec.DefaultMaxVersions && m.GetMaxVersions() == 0, "max_versions", "fewer versions are kept"},

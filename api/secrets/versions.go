@@ -34,10 +34,39 @@ func (s *Service) DeleteSecretVersions(ctx context.Context, req *pb.DeleteSecret
 	return &pb.DeleteSecretVersionsResponse{Header: header, Secret: m}, nil
 }
 
+// DeleteSecret deletes all readable versions, so that UndeleteSecretVersions can restore them. It removes a secret that never had a
+// value, whose history has its settings.
+func (s *Service) DeleteSecret(ctx context.Context, req *pb.DeleteResourceRequest) (*pb.DeleteResourceResponse, error) {
+	header, m, err := s.update(ctx, access.VerbDelete, req, func(d *store.Draft, _ registry.Write) error {
+		if err := cmp.Or(d.ExpectRevision(req.GetExpectRevision()), existing(d)); err != nil {
+			return err
+		}
+		for _, number := range secretspec.Deletable(d.Secret, d.Now) {
+			d.Delete(secretspec.Version(d.Secret, number))
+		}
+		if d.Secret.GetStatus().GetVersion() == 0 {
+			d.Secret = nil
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.DeleteResourceResponse{Header: header}
+	if m != nil {
+		resp.Warnings = []string{"its versions are deleted, but not destroyed: they can be undeleted until a request sets `destroy`"}
+	}
+	return resp, nil
+}
+
 // UndeleteSecretVersions makes deleted or expired versions readable again.
 func (s *Service) UndeleteSecretVersions(ctx context.Context, req *pb.UndeleteSecretVersionsRequest) (*pb.UndeleteSecretVersionsResponse, error) {
 	header, m, err := s.update(ctx, access.VerbPut, req, func(d *store.Draft, _ registry.Write) error {
-		versions, err := selected(d, req.GetVersions(), req.GetIgnoreMissing())
+		numbers := req.GetVersions()
+		if len(numbers) == 0 {
+			numbers = secretspec.DeletedWithCurrent(d.Secret)
+		}
+		versions, err := selected(d, numbers, req.GetIgnoreMissing())
 		for _, v := range versions {
 			if err := d.Undelete(v); err != nil && !req.GetIgnoreMissing() {
 				return err

@@ -67,8 +67,10 @@ func secretChange(request, response any) string {
 		}
 		return "deleted " + versionList(req.GetVersions(), current)
 	case *pb.DeleteResourceRequest:
-		if kind, _ := registry.ResourceKind(req.GetKind()); kind == record.KindSecret {
+		if kind, _ := registry.ResourceKind(req.GetKind()); kind == record.KindSecret && req.GetDestroy() {
 			return "destroyed all versions"
+		} else if kind == record.KindSecret {
+			return "deleted all versions"
 		}
 	}
 	return ""

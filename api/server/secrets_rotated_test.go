@@ -54,14 +54,14 @@ func TestSecrets_WarnsOfLoginsThatAreLeftBehind(t *testing.T) {
 	same := h.metadata("db")
 	moved := proto.CloneOf(same)
 	moved.Rotation.Postgres.Address = "new.example"
-	for m, warns := range map[*pb.Secret]bool{same: false, moved: true, {Name: "db"}: true} {
+	for m, warns := range map[*pb.Secret]bool{same: false, moved: true, {Name: "db", Remove: []string{"rotation"}}: true} {
 		resp, err := h.resources.CheckResources(t.Context(), &pb.CheckResourcesRequest{Documents: secretDocuments(m)})
 		h.ok(resp, err)
 		if got := resp.GetResults()[0]; got.GetError() != nil || strings.Contains(strings.Join(got.GetWarnings(), "\n"), want) != warns {
 			t.Errorf("%v: %v", m.GetRotation(), got)
 		}
 	}
-	resp, err := h.resources.DeleteResource(t.Context(), &pb.DeleteResourceRequest{Kind: "secret", Name: "db"})
+	resp, err := h.resources.DeleteResource(t.Context(), &pb.DeleteResourceRequest{Kind: "secret", Name: "db", Destroy: true})
 	if got := cmp.Or(resp.GetWarnings()...); err != nil || !strings.HasSuffix(got, want) {
 		t.Errorf("%q, %v", got, err)
 	}

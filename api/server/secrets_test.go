@@ -248,7 +248,7 @@ func TestSecrets_DeletingTheResourceIsOneStep(t *testing.T) {
 	_, err = h.secrets.RevealSecret(ctx, &pb.RevealSecretRequest{Namespace: "prod", Name: "db"})
 	_ = wantFault(t, err, fault.Sealed, "")
 	before := h.views.View().At().Data
-	h.ok(h.resources.DeleteResource(ctx, &pb.DeleteResourceRequest{Kind: "secret", Namespace: "prod", Name: "db"}))
+	h.ok(h.resources.DeleteResource(ctx, &pb.DeleteResourceRequest{Kind: "secret", Namespace: "prod", Name: "db", Destroy: true}))
 	if writes := h.views.View().At().Data - before; writes != 1 {
 		t.Errorf("the deletion took %d writes", writes)
 	}
@@ -298,6 +298,7 @@ func TestSecrets_Audit(t *testing.T) {
 	h.ok(h.secrets.DeleteSecretVersions(ctx, &pb.DeleteSecretVersionsRequest{Name: "db"}))
 	h.ok(h.secrets.DeleteSecretVersions(ctx, &pb.DeleteSecretVersionsRequest{Name: "db", Versions: []uint64{1, 2}, Destroy: true}))
 	h.ok(h.resources.DeleteResource(ctx, &pb.DeleteResourceRequest{Kind: "secret", Name: "db"}))
+	h.ok(h.resources.DeleteResource(ctx, &pb.DeleteResourceRequest{Kind: "secret", Name: "db", Destroy: true}))
 	var got []string
 	for _, e := range h.next() {
 		if e.GetDecision() == "denied" {
@@ -306,7 +307,7 @@ func TestSecrets_Audit(t *testing.T) {
 		got = append(got, fmt.Sprint(e.GetVerb(), e.GetNames(), e.GetReason()))
 	}
 	want := "put[db]wrote version 1; reveal[db]version 1; reveal[db]denied; put[db]wrote version 2 with the value of version 1; " +
-		"delete[db]deleted version 2; delete[db]destroyed versions 1, 2; delete[db]destroyed all versions"
+		"delete[db]deleted version 2; delete[db]destroyed versions 1, 2; delete[db]deleted all versions; delete[db]destroyed all versions"
 	if strings.Join(got, "; ") != want {
 		t.Errorf("\n got %s\nwant %s", strings.Join(got, "; "), want)
 	}

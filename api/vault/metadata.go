@@ -132,7 +132,7 @@ func labelsOf(body params) (labels map[string]string, null []string, err error) 
 
 func (h *Handler) deleteSecret(req *request) (response, error) {
 	_, err := h.Resources.DeleteResource(req.ctx, &pb.DeleteResourceRequest{
-		Kind: record.KindSecret.Name(), Tenant: req.tenant, Namespace: req.namespace, Name: req.name,
+		Kind: record.KindSecret.Name(), Tenant: req.tenant, Namespace: req.namespace, Name: req.name, Destroy: true,
 	})
 	return done(err)
 }

@@ -205,7 +205,7 @@ func secretStore(u *user, prefix string, readers []*user, copies ...string) stor
 			return err
 		},
 		remove: func(ctx context.Context, key string) error {
-			request := &pb.DeleteResourceRequest{Kind: "secret", Tenant: u.tenant, Namespace: u.namespace, Name: prefix + key}
+			request := &pb.DeleteResourceRequest{Kind: "secret", Tenant: u.tenant, Namespace: u.namespace, Name: prefix + key, Destroy: true}
 			_, err := pb.NewResourceServiceClient(u).DeleteResource(ctx, request)
 			return unlessMissing(err)
 		},

@@ -43,6 +43,11 @@ type Draft struct {
 	outdated bool
 }
 
+// ExpectRevision fails unless the secret is at a revision, or that is 0.
+func (d *Draft) ExpectRevision(revision uint64) error {
+	return registry.ExpectRevision(d.at.key, d.meta.ModifyRevision, revision)
+}
+
 // Add appends a version with a value, which becomes the current version. It destroys the versions
 // beyond the secret's limit.
 func (d *Draft) Add(value *pb.SecretValue) (*pb.SecretVersion, error) {

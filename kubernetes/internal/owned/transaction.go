@@ -181,7 +181,7 @@ func (p *pass) check(ctx context.Context, items []*item) (*pb.CheckResourcesResp
 
 func documentsOf(items []*item) (all []*pb.Document) {
 	for _, x := range items {
-		all = append(all, &pb.Document{Value: &pb.Document_Resource{Resource: x.Resource}})
+		all = append(all, &pb.Document{Value: &pb.Document_Resource{Resource: registry.Replacement(x.Resource)}})
 	}
 	return all
 }

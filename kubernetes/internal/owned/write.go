@@ -177,7 +177,7 @@ func (p *pass) put(ctx context.Context, x *item) outcome {
 		}
 	}
 	response, err := p.resources.PutResource(ctx, &pb.PutResourceRequest{
-		Resource: x.Resource, ExpectRevision: old.revision, CreateOnly: !old.exists(), Options: p.options(x.Secrets),
+		Resource: registry.Replacement(x.Resource), ExpectRevision: old.revision, CreateOnly: !old.exists(), Options: p.options(x.Secrets),
 	})
 	switch {
 	case err != nil:

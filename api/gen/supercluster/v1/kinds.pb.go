@@ -1574,7 +1574,9 @@ type DeleteResourceRequest struct {
 	Options        *WriteOptions `protobuf:"bytes,6,opt,name=options,proto3" json:"options,omitempty"`
 	// Allows a placement change that hides visible records. Without it, such a request is rejected
 	// with the number of affected records.
-	Force         bool `protobuf:"varint,7,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,7,opt,name=force,proto3" json:"force,omitempty"`
+	// Permanently removes a secret with its settings and all its versions. Not valid for other kinds.
+	Destroy       bool `protobuf:"varint,8,opt,name=destroy,proto3" json:"destroy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1654,6 +1656,13 @@ func (x *DeleteResourceRequest) GetOptions() *WriteOptions {
 func (x *DeleteResourceRequest) GetForce() bool {
 	if x != nil {
 		return x.Force
+	}
+	return false
+}
+
+func (x *DeleteResourceRequest) GetDestroy() bool {
+	if x != nil {
+		return x.Destroy
 	}
 	return false
 }
@@ -2418,7 +2427,7 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x15ListResourcesResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x127\n" +
 	"\tresources\x18\x02 \x03(\v2\x19.supercluster.v1.ResourceR\tresources\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x96\x02\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xb0\x02\n" +
 	"\x15DeleteResourceRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -2427,7 +2436,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\x04name\x12'\n" +
 	"\x0fexpect_revision\x18\x05 \x01(\x04R\x0eexpectRevision\x127\n" +
 	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x14\n" +
-	"\x05force\x18\a \x01(\bR\x05force\"j\n" +
+	"\x05force\x18\a \x01(\bR\x05force\x12\x18\n" +
+	"\adestroy\x18\b \x01(\bR\adestroy\"j\n" +
 	"\x16DeleteResourceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xc5\x02\n" +

@@ -48,7 +48,9 @@ const (
 // namespace. The revisions of tenants, namespaces, placements, backup schedules, roles and bindings
 // refer to shard 0 (system).
 type ResourceServiceClient interface {
-	// PutResource creates or replaces a resource. Omitted fields are cleared.
+	// PutResource creates or replaces a resource. Omitted fields are cleared, but the write is rejected
+	// if that would remove the copies or the rotation of a secret, or the TLS of a service. See the
+	// field `remove` of those kinds.
 	PutResource(ctx context.Context, in *PutResourceRequest, opts ...grpc.CallOption) (*PutResourceResponse, error)
 	// CheckResources validates documents against each other and against the stored records, as
 	// ApplyResources would, and divides them into transactions. It writes nothing. Documents whose
@@ -62,7 +64,8 @@ type ResourceServiceClient interface {
 	GetResource(ctx context.Context, in *GetResourceRequest, opts ...grpc.CallOption) (*GetResourceResponse, error)
 	// ListResources lists the resources of one kind.
 	ListResources(ctx context.Context, in *ListResourcesRequest, opts ...grpc.CallOption) (*ListResourcesResponse, error)
-	// DeleteResource deletes a resource.
+	// DeleteResource deletes a resource, which RollbackResource can restore. A secret that has a value
+	// keeps its metadata, and its versions are unreadable until UndeleteSecretVersions restores them.
 	DeleteResource(ctx context.Context, in *DeleteResourceRequest, opts ...grpc.CallOption) (*DeleteResourceResponse, error)
 	// ListResourceHistory lists the last 32 versions of a resource, including deletions, newest
 	// first.
@@ -197,7 +200,9 @@ type ResourceService_WatchResourcesClient = grpc.ServerStreamingClient[WatchReso
 // namespace. The revisions of tenants, namespaces, placements, backup schedules, roles and bindings
 // refer to shard 0 (system).
 type ResourceServiceServer interface {
-	// PutResource creates or replaces a resource. Omitted fields are cleared.
+	// PutResource creates or replaces a resource. Omitted fields are cleared, but the write is rejected
+	// if that would remove the copies or the rotation of a secret, or the TLS of a service. See the
+	// field `remove` of those kinds.
 	PutResource(context.Context, *PutResourceRequest) (*PutResourceResponse, error)
 	// CheckResources validates documents against each other and against the stored records, as
 	// ApplyResources would, and divides them into transactions. It writes nothing. Documents whose
@@ -211,7 +216,8 @@ type ResourceServiceServer interface {
 	GetResource(context.Context, *GetResourceRequest) (*GetResourceResponse, error)
 	// ListResources lists the resources of one kind.
 	ListResources(context.Context, *ListResourcesRequest) (*ListResourcesResponse, error)
-	// DeleteResource deletes a resource.
+	// DeleteResource deletes a resource, which RollbackResource can restore. A secret that has a value
+	// keeps its metadata, and its versions are unreadable until UndeleteSecretVersions restores them.
 	DeleteResource(context.Context, *DeleteResourceRequest) (*DeleteResourceResponse, error)
 	// ListResourceHistory lists the last 32 versions of a resource, including deletions, newest
 	// first.

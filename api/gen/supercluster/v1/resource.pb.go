@@ -1037,8 +1037,12 @@ type Service struct {
 	// For requests, set the same field of the gateway's listener. Requires feature level 8.
 	// Default: `false`, so names are sent in lower case.
 	KeepHeaderCase bool `protobuf:"varint,19,opt,name=keep_header_case,json=keepHeaderCase,proto3" json:"keep_header_case,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Confirms that the write removes a setting: `tls`. A write that omits `tls` is rejected if the stored
+	// service has it, unless this list names it. The list is not stored.
+	// Limit: at most 8 entries.
+	Remove        []string `protobuf:"bytes,20,rep,name=remove,proto3" json:"remove,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -1167,6 +1171,13 @@ func (x *Service) GetKeepHeaderCase() bool {
 		return x.KeepHeaderCase
 	}
 	return false
+}
+
+func (x *Service) GetRemove() []string {
+	if x != nil {
+		return x.Remove
+	}
+	return nil
 }
 
 // An instance is one running copy of a service, with its address and health checks. It belongs to
@@ -3986,7 +3997,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x04Port\x12>\n" +
 	"\x04name\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12\x1d\n" +
 	"\x04port\x18\x02 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\x12?\n" +
-	"\bprotocol\x18\x03 \x01(\x0e2\x19.supercluster.v1.ProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\bprotocol\"\xaa\x06\n" +
+	"\bprotocol\x18\x03 \x01(\x0e2\x19.supercluster.v1.ProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\bprotocol\"\xcc\x06\n" +
 	"\aService\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -4002,7 +4013,8 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x0eproxy_protocol\x18\t \x01(\x0e2\x1e.supercluster.v1.ProxyProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\rproxyProtocol\x12/\n" +
 	"\x13private_connections\x18\x11 \x01(\bR\x12privateConnections\x12<\n" +
 	"\fidle_timeout\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\vidleTimeout\x12(\n" +
-	"\x10keep_header_case\x18\x13 \x01(\bR\x0ekeepHeaderCase\x1a;\n" +
+	"\x10keep_header_case\x18\x13 \x01(\bR\x0ekeepHeaderCase\x12 \n" +
+	"\x06remove\x18\x14 \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\bR\x06remove\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd1\v\n" +

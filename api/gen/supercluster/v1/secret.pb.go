@@ -28,7 +28,7 @@ const (
 
 // A secret is a named, versioned set of encrypted fields. This resource has its settings and
 // metadata, and never its values: write those with `supercluster secret put`. Deleting the resource
-// destroys all versions.
+// makes all versions unreadable until they are undeleted.
 type Secret struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant that the resource belongs to.
@@ -68,6 +68,11 @@ type Secret struct {
 	// The path of the Vault mount that the secret belongs to. Empty if only its name decides that.
 	// Output only.
 	VaultMount string `protobuf:"bytes,11,opt,name=vault_mount,json=vaultMount,proto3" json:"vault_mount,omitempty"`
+	// Confirms that the write removes settings: `regions`, `rotation` or `rotation.every`. A write that
+	// omits one of them is rejected if the stored secret has it, unless this list names it. The list is
+	// not stored.
+	// Limit: at most 8 entries.
+	Remove []string `protobuf:"bytes,12,rep,name=remove,proto3" json:"remove,omitempty"`
 	// The versions, and the state of rotation and replication.
 	// Output only.
 	Status *SecretStatus `protobuf:"bytes,14,opt,name=status,proto3" json:"status,omitempty"`
@@ -186,6 +191,13 @@ func (x *Secret) GetVaultMount() string {
 		return x.VaultMount
 	}
 	return ""
+}
+
+func (x *Secret) GetRemove() []string {
+	if x != nil {
+		return x.Remove
+	}
+	return nil
 }
 
 func (x *Secret) GetStatus() *SecretStatus {
@@ -1301,7 +1313,7 @@ var File_supercluster_v1_secret_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/secret.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\x8e\x05\n" +
+	"\x1csupercluster/v1/secret.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\xb0\x05\n" +
 	"\x06Secret\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -1316,7 +1328,8 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\brotation\x18\n" +
 	" \x01(\v2\x1f.supercluster.v1.SecretRotationR\brotation\x12\x1f\n" +
 	"\vvault_mount\x18\v \x01(\tR\n" +
-	"vaultMount\x125\n" +
+	"vaultMount\x12 \n" +
+	"\x06remove\x18\f \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\bR\x06remove\x125\n" +
 	"\x06status\x18\x0e \x01(\v2\x1d.supercluster.v1.SecretStatusR\x06status\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x1a9\n" +

@@ -808,7 +808,7 @@ type UndeleteSecretVersionsRequest struct {
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// The versions. If one of them is destroyed or not retained, nothing changes.
-	// Default: the current version.
+	// Default: the current version, and the versions that were deleted together with it.
 	Versions []uint64 `protobuf:"varint,4,rep,packed,name=versions,proto3" json:"versions,omitempty"`
 	// Skips the versions that are destroyed or not retained.
 	IgnoreMissing bool          `protobuf:"varint,5,opt,name=ignore_missing,json=ignoreMissing,proto3" json:"ignore_missing,omitempty"`
