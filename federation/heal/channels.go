@@ -104,7 +104,7 @@ func (h *healing) reportUnconfirmed() error {
 }
 
 func untilDefined(c *record.Channel) string {
-	return fmt.Sprintf("it exports nothing until you define it with `supercluster federation channel put %s --class %s`",
+	return fmt.Sprintf("it exports nothing until you define it with `supercluster federation channel put %s --class %s` and --select or `--remove selector`",
 		c.Name, c.Class.Name())
 }
 

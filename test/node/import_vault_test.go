@@ -200,7 +200,7 @@ func (v vaultImport) testRemoved(t *testing.T) {
 	}
 	v.must(t, "", "secret", "put", "r/local", "a=1")
 	v.must(t, "", "secret", "delete", "r/both")
-	v.must(t, "", "secret", "destroy", "r/destroyed")
+	v.must(t, "", "secret", "destroy", "--yes", "r/destroyed")
 	v.says(t, "import vault secret/r --dry-run", 0, "new here")
 	const gone = "skipped 0 Vault no longer has it"
 	v.imports(t, "secret/r retired", 0, map[string]string{"retired/a": gone, "secret/r/gone": gone, "secret/r/destroyed": "copied 1"})

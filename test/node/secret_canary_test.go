@@ -161,7 +161,7 @@ func TestCanary_SecretValuesStayEncrypted(t *testing.T) {
 	wait.For(t, time.Minute, "the webhook", func() bool { return strings.Contains(fmt.Sprint(receiver.Accepted()), "rotated") })
 	c.mistakes()
 	c.cli(0, 0, "", "diff", "secret", "db/main")
-	c.cli(0, 0, "", "secret", "destroy", "by-vault")
+	c.cli(0, 0, "", "secret", "destroy", "--yes", "by-vault")
 	for region, r := range d.All {
 		wait.For(t, time.Minute, "the control entry in "+r.Config.Region, func() bool {
 			var entry lockedBuffer

@@ -62,11 +62,11 @@ func TestSecretRegions_Relay(t *testing.T) {
 	}
 
 	dc1.run("secret put db/main --regions=")
-	dc1.run("secret destroy later")
+	dc1.run("secret destroy --yes later")
 	dc3.reads("db/main", 0, "there is no secret")
 	dc3.reads("later", 0, "there is no secret")
 	dc2.until("[1]", func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) })
-	dc1.run("secret destroy db/main") // and with it its tombstone
+	dc1.run("secret destroy --yes db/main") // and with it its tombstone
 	dc2.until("0 0", func() string {
 		return fmt.Sprint(len(dc2.records(record.KindSecretReplica)), len(dc3.records(record.KindSecretValue)))
 	})
@@ -80,12 +80,12 @@ func TestSecretRegions_Settings(t *testing.T) {
 	dc1.put("shared", "of dc1", "dc3")
 	dc3.reports("shared", `hides the secret of the same name from region "dc1"`)
 	dc3.reads("shared", 0, "of dc3")
-	dc3.run("secret destroy shared")
+	dc3.run("secret destroy --yes shared")
 	dc3.reads("shared", 0, "of dc1")
 	dc2.put("shared", "of dc2", "dc3")
 	dc3.reports("shared", `hides the secret of the same name from region "dc2"`)
 	dc3.reads("shared", 0, "of dc1")
-	dc1.run("secret destroy shared")
+	dc1.run("secret destroy --yes shared")
 	dc3.reads("shared", 0, "of dc2")
 	dc3.reports("shared", "problem=;")
 
@@ -128,7 +128,7 @@ func TestSecretRegions_Settings(t *testing.T) {
 	dc2.reads("db", 0, "there is no secret")
 
 	dc3.run("!secret put db password=third", "secret adopt")
-	dc3.run("secret destroy unwanted")
+	dc3.run("secret destroy --yes unwanted")
 	dc3.run("secret adopt --from us", "db adopted at version 2")
 	dc3.put("db", "third")
 	dc3.reads("db", 3, "third")

@@ -55,8 +55,8 @@ func TestSecretRegions_Restore(t *testing.T) {
 	dc3.restart(func() { // it misses the withdrawals, and keeps the home fenced
 		dc1.run("secret put cleared --regions=")
 		dc1.run("secret put narrowed --regions dc2")
-		dc1.run("secret destroy destroyed")
-		dc1.run("secret destroy version --version 1")
+		dc1.run("secret destroy --yes destroyed")
+		dc1.run("secret destroy --yes version --version 1")
 		dc1.put("newer", "three")
 		dc1.put("lost", "only copy", "dc2")
 		dc2.reads("lost", 0, "only copy")
@@ -68,7 +68,7 @@ func TestSecretRegions_Restore(t *testing.T) {
 			t.Errorf("no warning about the peers:\n%s", out)
 		}
 		dc1.run("!secret put fenced --regions dc3 --timeout 5s", "the region is fenced")
-		dc1.run("!secret destroy fenced --timeout 5s", "the region is fenced")
+		dc1.run("!secret destroy --yes fenced --timeout 5s", "the region is fenced")
 		dc1.put("newer", "unreviewed")
 		dc1.put("added", "one", "dc2")
 	})
@@ -100,11 +100,11 @@ func TestSecretRegions_Restore(t *testing.T) {
 	dc2.run("secret put lost --regions dc1")
 	dc1.reads("lost", 0, "only copy")
 	dc1.run("secret adopt lost")
-	dc2.run("secret destroy lost")
+	dc2.run("secret destroy --yes lost")
 	dc1.run("secret put lost --regions dc2")
 	dc2.reads("lost", 0, "only copy")
 
-	dc1.run("secret destroy newer --version 1")
+	dc1.run("secret destroy --yes newer --version 1")
 	dc2.reads("newer", 1, "is deleted")
 	dc1.run("secret put cleared --regions dc2")
 	dc2.reads("cleared", 0, "two")
@@ -130,7 +130,7 @@ func TestSecretRegions_BothRestored(t *testing.T) {
 	old, fresh := t.TempDir(), t.TempDir()
 	dc2.run("backup create --out " + old)
 	dc1.run("secret put cleared --regions=")
-	dc1.run("secret destroy destroyed")
+	dc1.run("secret destroy --yes destroyed")
 	dc2.reads("cleared", 0, "there is no secret")
 	dc2.reads("destroyed", 0, "there is no secret")
 	dc1.run("backup create --out " + fresh)
@@ -152,7 +152,7 @@ func TestSecretRegions_BothRestored(t *testing.T) {
 
 	dc1.put("lost", "replaced")
 	for _, name := range []string{"cleared", "newer", "lost", "healed"} {
-		dc1.run("secret destroy " + name)
+		dc1.run("secret destroy --yes " + name)
 	}
 	dc2.until("[0]", func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) })
 }

@@ -54,11 +54,11 @@ func TestSecretHomes_Restore(t *testing.T) {
 		s.reads(aside, 2, live)
 		s.reads(aside, 1, "has no version 1")
 		s.prints("federation status", "1 secret has versions set aside")
-		s.run("secret destroy " + aside)
+		s.run("secret destroy --yes " + aside)
 	}
 
 	// This secret shares no history with the copy in the backup.
-	dc2.run("secret destroy independent")
+	dc2.run("secret destroy --yes independent")
 	dc2.put("independent", "again", "dc3")
 	dc3.reads("independent", 0, "again")
 	dc1.run("region retire dc1 --to dc3 --force --timeout 1m", "all peers have removed")

@@ -140,7 +140,7 @@ func TestSecretHomes_Takeover(t *testing.T) {
 	dc2.reports("db/main", "problem=;dc1@0=;dc3@3=;")
 
 	// The records of the lost region do not bring a secret back.
-	dc2.run("secret destroy destroyed")
+	dc2.run("secret destroy --yes destroyed")
 	dc2.run("secret put withdrawn --regions=")
 	dc3.reads("destroyed", 0, "there is no secret")
 	dc3.reads("withdrawn", 0, "there is no secret")
@@ -175,7 +175,7 @@ func secretsOfAReturningHome(dc1, dc2, dc3 sharingSite) {
 	dc1.reads(aside, 2, replicaCanary+"unreplicated")
 	dc1.reads(aside, 1, "has no version 1")
 	noCanaryIn(dc1.secretSite)
-	dc1.run("secret destroy " + aside)
+	dc1.run("secret destroy --yes " + aside)
 	for _, name := range []string{"destroyed", "withdrawn"} {
 		dc1.reports(name, "does not send it")
 		dc1.run("!secret put "+name+" a=b", "read-only")
@@ -185,7 +185,7 @@ func secretsOfAReturningHome(dc1, dc2, dc3 sharingSite) {
 			dc1.t.Errorf("a read of %s at the level home: %v", name, err)
 		}
 	}
-	dc1.run("secret destroy destroyed")
+	dc1.run("secret destroy --yes destroyed")
 	dc1.run("secret adopt withdrawn")
 	dc1.put("withdrawn", replicaCanary+"own")
 	for _, s := range []sharingSite{dc1, dc2, dc3} {

@@ -122,9 +122,9 @@ func (s secretCLI) testTerminal(t *testing.T) {
 	} {
 		t.Setenv("SUPERCLUSTER_YES", c.yes)
 		s.must(t, "", "secret", "put", "doomed", "a=1")
-		if shown, code := s.onTerminal(t, "delete secrets doomed "+c.flags, c.answers...); code != c.code ||
+		if shown, code := s.onTerminal(t, "secret destroy doomed "+c.flags, c.answers...); code != c.code ||
 			strings.Contains(shown, "[y/N]") && !strings.Contains(shown, "SUPERCLUSTER_YES=1") {
-			t.Errorf("delete %s with %q and %q: exit %d, %q", c.flags, c.answers, c.yes, code, shown)
+			t.Errorf("destroy %s with %q and %q: exit %d, %q", c.flags, c.answers, c.yes, code, shown)
 		}
 		s.wantExit(t, c.get, "secret", "get", "doomed")
 	}

@@ -133,11 +133,11 @@ func TestSurvival_NamesWhatCannotMove(t *testing.T) {
 	dc2.shows(enableSurvival, "session "+id+" of ")
 	dc1.wantConsul(http.MethodPut, "session/destroy/"+id, "", "200")
 
-	dc1.do("delete secret a")
+	dc1.do("secret destroy --yes a")
 	for _, r := range []meshRegion{dc3, dc4} {
 		r.do("secret put c v=1")
 		dc2.rejects(enableSurvival, "not one of the regions that would store them")
-		r.do("delete secret c")
+		r.do("secret destroy --yes c")
 	}
 
 	dc1.apply("{kind: secret, name: sent, regions: [dc4]}")
@@ -341,6 +341,6 @@ func TestSurvival_SecretsInDocumentsAndWebhooks(t *testing.T) {
 	dc2.do("secret put db password=kept")
 	dc1.try(config, "apply -f - --set app --prune")
 	dc1.checkInput("", "secret get db --field password", true, "kept")
-	dc2.do("delete secret db")
+	dc2.do("secret destroy --yes db")
 	dc1.shows("secret get db", "there is no secret")
 }

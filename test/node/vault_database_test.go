@@ -161,14 +161,14 @@ func (d *vaultDev) testDatabase(t *testing.T) {
 		db.want(t, "PUT database/rotate-role/static", "", 500, "for another server")
 		db.want(t, "GET database/creds/app", "", 500, "for another server")
 		db.want(t, "PUT database/config/main", `{}`, 409, "for another server")
-		d.cli(t, "", "delete secret database/config/main")
+		d.cli(t, "", "secret destroy --yes database/config/main")
 		db.want(t, "PUT database/config/main", `{"password":"CANARY-admin"}`, 204, "")
 	})
 	t.Run("Taken", func(t *testing.T) {
 		d.cli(t, "", "secret put database/static-creds/app-taken v=1")
 		db.want(t, "PUT database/static-roles/app-taken", `{"db_name":"main","username":"shop","rotation_period":"24h"}`,
 			400, "is not a static role")
-		d.cli(t, "", "delete secret database/static-creds/app-taken")
+		d.cli(t, "", "secret destroy --yes database/static-creds/app-taken")
 	})
 	t.Run("Tenant", func(t *testing.T) {
 		body := fmt.Sprintf(`{"plugin_name":"postgresql-database-plugin","connection_url":"postgres://keeper:CANARY-admin@%s/postgres"}`, db.address)

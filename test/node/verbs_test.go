@@ -25,7 +25,7 @@ func TestVerbs_OtherNouns(t *testing.T) {
 		{"role list --region-wide", 0, ""},
 		{"role list -n other", 0, "--namespace has no effect"},
 		{"secret put x a=1", 0, ""},
-		{"delete secret x", 0, "destroyed"},
+		{"delete secret x", 0, "secret undelete"},
 		{"route history shop", 2, "`supercluster history route NAME`"},
 		{"role create reader", 2, "`supercluster apply -f FILE`"},
 		{"list routes", 2, "`supercluster route list`"},

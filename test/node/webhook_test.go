@@ -202,7 +202,7 @@ func testWebhookPermissions(root webhookCLI) {
 	ci.expect(false, "watch config in", "", "rollback webhook a "+wide)
 	ci.expect(false, "must not connect to a loopback address", webhookDocument("b", r.URL, "kinds: [config], prefix: public/, "+withSecret), "apply -f -")
 	ci.expect(false, "list webhook", "", "webhook status")
-	root.expect(false, "is not empty", "", "tenant delete shop")
+	root.expect(false, "is not empty", "", "tenant delete shop --yes")
 }
 
 // testStatusOfAllowedNames lists the status of webhooks and discovery providers with a role for some names.

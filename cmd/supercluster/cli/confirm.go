@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"supercluster/internal/base/fault"
@@ -36,6 +37,27 @@ func (a *App) Interactive() bool {
 	}
 	yes, _ := a.assumesYes() // Confirm reports the error
 	return !yes
+}
+
+// YesFlag adds --yes to a command that calls ConfirmDestruction.
+func YesFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("yes", false, "do not ask for confirmation; required without a terminal if the command would ask")
+}
+
+// ConfirmDestruction asks before a change that cannot be undone, such as "destroy secret x". Without a terminal, it fails unless
+// the user has agreed in advance. Call it outside of Call.
+func (a *App) ConfirmDestruction(cmd *cobra.Command, change string) error {
+	yes, err := a.assumesYes()
+	switch {
+	case FlagIsSet(cmd, "yes") || yes:
+		return nil
+	case err != nil:
+		return err
+	case !a.Interactive():
+		return fault.Field("--yes", "is required without a terminal, because this would %s, which cannot be undone", change).
+			WithHint("add --yes, or set %s=1; nothing was changed", yesVariable)
+	}
+	return a.Confirm(cmd.Context(), "This will "+change+", which cannot be undone. Continue?")
 }
 
 // Confirm asks a question on the terminal, and fails unless the answer is yes. It succeeds if the command is not

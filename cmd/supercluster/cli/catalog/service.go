@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -40,12 +39,14 @@ type registration struct {
 	probes   probeFlags
 	after    time.Duration // critical for so long, it is removed
 	message  *string
+	patch    *cli.Patch
 }
 
 func registerCommand(a *cli.App) *cobra.Command {
 	var r registration
 	cmd := &cobra.Command{
-		Use: "register SERVICE", Short: "Register or replace an instance of a service",
+		Use: "register SERVICE", Short: "Register an instance of a service, or change a registered one",
+		Long: "Register an instance of a service. Its ID identifies it. --tag and --check replace all tags and all checks." + cli.PatchHelp,
 		Example: `  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz
   supercluster service register db --id db-1 --address 10.0.0.7 --port 5432 --zone a --tag primary --meta version=17 --check tcp
   supercluster service register api --address 10.0.0.8 --port 8080 --check http://:9090/ready --check-method POST --check-header 'X-Probe: deep'
@@ -75,7 +76,7 @@ func registerCommand(a *cli.App) *cobra.Command {
 	f.Uint32Var(&r.options.warn, "check-warn", 0, "consecutive failures before a check is warning, fewer than --check-fall (default never)")
 	r.probes.add(f)
 	f.DurationVar(&r.after, "deregister-after", 0, "deregister the instance after it has been critical for this long (default never)")
-	r.message = cli.MessageFlag(cmd)
+	r.message, r.patch = cli.MessageFlag(cmd), instancePatch(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return registerInstance(a, cmd, args[0], &r) }
 	return cmd
 }
@@ -102,9 +103,6 @@ func registerInstance(a *cli.App, cmd *cobra.Command, service string, r *registr
 	if err := cmp.Or(r.options.used(checks), r.probes.apply(a, checks)); err != nil {
 		return err
 	}
-	if r.after != 0 && len(checks) == 0 {
-		a.Remark("warning: --deregister-after has no effect: an instance without --check is never critical")
-	}
 	for name, port := range r.ports {
 		if port < 1 || port > 65535 {
 			return fault.Field("--named-port", "%s: port %d is not between 1 and 65535", name, port)
@@ -126,7 +124,16 @@ func registerInstance(a *cli.App, cmd *cobra.Command, service string, r *registr
 		in := &r.instance
 		in.Tenant, in.Namespace, in.Service, in.Checks = c.Tenant, c.Namespace, service, checks
 		in.DeregisterAfter = cli.OptionalDuration(r.after)
+		if in, err = patchedInstance(ctx, c, r.patch, in); err != nil {
+			return err
+		}
+		if r.after != 0 && len(in.GetChecks()) == 0 {
+			a.Remark("warning: --deregister-after has no effect: an instance without --check is never critical")
+		}
 		answer, err := c.Registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: in, Options: options})
+		if cli.IsReusedID(err) {
+			answer, err = c.Registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: &r.instance, Options: options})
+		}
 		if err != nil {
 			return err
 		}
@@ -160,84 +167,6 @@ func deregisterCommand(a *cli.App) *cobra.Command {
 			t.Note("deregistered %s/%s", args[0], args[1])
 		})
 	})
-}
-
-func servicePutCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "put SERVICE", Short: "Define a service's protocol, named ports and metadata (optional: services have defaults)",
-		Example: "  supercluster service put api --protocol grpc --named-port admin=9090/http --meta team=core", Args: cli.Args(1, 1),
-	}
-	protocol := cmd.Flags().String("protocol", "http", "http, http2, grpc or tcp")
-	ports := cmd.Flags().StringArray("named-port", nil, "additional port as NAME=PORT[/PROTOCOL]; can be repeated")
-	var meta map[string]string
-	cmd.Flags().Var(cli.PairsFlag(&meta), "meta", "metadata as KEY=VALUE; can be repeated")
-	closed := cmd.Flags().Bool("fail-closed", false, "if no instance in any region is healthy, return no endpoints instead of the last known endpoints")
-	proxyProtocol := cmd.Flags().String("proxy-protocol", "", "make proxies start each connection with a PROXY protocol header: v1 or v2")
-	private := cmd.Flags().Bool("private-connections", false, "never share a connection to an instance between clients, as NTLM requires")
-	var tls tlsFlags
-	tls.add(cmd.Flags(), "tls-", "upstream TLS")
-	cmd.Flags().StringVar(&tls.tls.Certificate, "tls-certificate", "", "upstream TLS: path of the PEM client certificate on each proxy's machine")
-	cmd.Flags().StringVar(&tls.tls.Key, "tls-key", "", "upstream TLS: path of that certificate's PEM private key on each proxy's machine")
-	expect := cli.RevisionFlag(cmd)
-	message := cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		s := &pb.Service{Name: args[0], Metadata: meta, FailClosed: *closed, PrivateConnections: *private}
-		warnOfLists(a, nil, meta)
-		var err error
-		if s.Tls, err = tls.message(a); err != nil {
-			return err
-		}
-		if s.Protocol, err = parseProtocol("--protocol", *protocol); err != nil {
-			return err
-		}
-		if s.ProxyProtocol, err = parseProxyProtocol(*proxyProtocol); err != nil {
-			return err
-		}
-		for _, spec := range *ports {
-			p, err := parsePort(spec)
-			if err != nil {
-				return err
-			}
-			s.Ports = append(s.Ports, p)
-		}
-		return a.CallToWrite(cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
-			s.Tenant, s.Namespace = c.Tenant, c.Namespace
-			r, err := c.Registry.PutService(ctx, &pb.PutServiceRequest{Service: s, ExpectRevision: *expect, Options: options})
-			if err != nil {
-				return err
-			}
-			for _, w := range r.GetWarnings() {
-				a.Remark("warning: service %s: %s", args[0], w)
-			}
-			return a.Print(r, func(t *cli.Table) {
-				t.Note("service %s defined, revision %s", args[0], cli.WrittenAt(r.GetHeader()))
-				t.Version("service "+args[0], r.GetService().GetMeta())
-			})
-		})
-	}
-	return cmd
-}
-
-func parseProtocol(flag, text string) (pb.Protocol, error) {
-	if v, ok := pb.Protocol_value["PROTOCOL_"+strings.ToUpper(text)]; ok && v != 0 {
-		return pb.Protocol(v), nil
-	}
-	return 0, fault.Field(flag, "%q is not one of http, http2, grpc, tcp", text)
-}
-
-func parsePort(spec string) (*pb.Port, error) {
-	name, rest, ok := strings.Cut(spec, "=")
-	number, protocol, _ := strings.Cut(rest, "/")
-	port, err := strconv.ParseUint(cli.Decimal(number), 0, 16)
-	if !ok || err != nil || port == 0 {
-		return nil, fault.Field("--named-port", "%q is not NAME=PORT[/PROTOCOL] with a port between 1 and 65535", spec)
-	}
-	p := &pb.Port{Name: name, Port: uint32(port)}
-	if protocol == "" {
-		return p, nil
-	}
-	p.Protocol, err = parseProtocol("--named-port", protocol)
-	return p, err
 }
 
 func serviceDeleteCommand(a *cli.App) *cobra.Command {

@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/federation"
+	"supercluster/cmd/supercluster/cli/resource"
 )
 
 // TenantCommand returns the `tenant` command.
@@ -55,15 +56,24 @@ func tenantListCommand(a *cli.App) *cobra.Command {
 func tenantDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete an empty tenant", Example: "  supercluster tenant delete shop", Args: cli.Args(1, 1),
+		Long: "Delete an empty tenant. If it has tokens, roles or bindings, they are destroyed, so the command asks first.",
 	}
 	message := cli.MessageFlag(cmd)
-	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+	cli.YesFlag(cmd)
+	deleteTenant := a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
 		r, err := c.Tenants.DeleteTenant(ctx, &pb.DeleteTenantRequest{Name: args[0], Options: options})
 		if err != nil {
 			return err
 		}
 		return a.Print(r, func(t *cli.Table) { t.Note("tenant %s deleted", args[0]) })
-	})
+	}).RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := resource.ConfirmTenantDeletion(a, cmd, args[0]); err != nil {
+			return err
+		}
+		return deleteTenant(cmd, args)
+	}
+	return cmd
 }
 
 // NamespaceCommand returns the `namespace` command.

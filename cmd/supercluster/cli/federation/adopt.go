@@ -49,6 +49,7 @@ func supersededCommand(a *cli.App) *cobra.Command {
 	discard := cmd.Flags().Bool("discard", false, "delete the records that this region has set aside")
 	restore := cmd.Flags().Bool("restore", false, "apply the put or the deletion of the record whose name is PREFIX")
 	kind, from := cmd.Flags().String("kind", "", "select only the changes of this kind"), cmd.Flags().String("from", "", "select only the changes of the region with this name")
+	cli.YesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case *export && *discard:
@@ -57,6 +58,12 @@ func supersededCommand(a *cli.App) *cobra.Command {
 			return fault.Field("--restore", "requires the name of a record, and cannot be used with --export or --discard")
 		case *discard && *kind+*from != "":
 			return fault.Field("--discard", "cannot be used with --kind or --from")
+		case *discard:
+			if err := a.ConfirmDestruction(cmd, "discard the superseded records of this region"); err != nil {
+				return err
+			}
+		case cli.FlagIsSet(cmd, "yes"):
+			return fault.Field("--yes", "requires --discard")
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			service, prefix := pb.NewAdoptionServiceClient(c.Conn), cmp.Or(args...)

@@ -21,7 +21,7 @@ regions can import it. A channel cannot be deleted; to retire one, give it a sel
 For each class, a region starts with a channel ` + "`all`" + ` that exports everything to every peer.
 
 Classes: control, config, services, endpoints, summaries.
-Kinds in selectors: service, instance, check, check-status, route, config, summary.`,
+Kinds in selectors: service, instance, check, check-status, route, config, summary.` + cli.PatchHelp,
 		Example: `  supercluster federation channel put all --class config --select config:shared/
   supercluster federation channel put partner --class services --select service:api- --select service=web --audience dc3`,
 		Args: cli.Args(1, 1),
@@ -32,6 +32,7 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 	f.StringVar(&channel.Projection, "form", "", "full or summary (default full, or summary for the class summaries)")
 	f.StringSliceVar(&channel.Audience, "audience", nil, "regions that can import the channel, by name or ID (default every peer)")
 	selects := selectFlag(cmd, "by default everything is selected")
+	patch := cli.NewPatch(cmd, "selector or audience", map[string]string{"form": "projection", "audience": "audience", "select": "selector"})
 	g := newGuard(a, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if channel.Class == "" {
@@ -45,7 +46,7 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 			channel.Projection = "summary"
 		}
 		request := &pb.PutChannelRequest{Channel: channel}
-		find := func(ctx context.Context, c *cli.Client) error { return findChannel(ctx, c, channel) }
+		find := func(ctx context.Context, c *cli.Client) error { return findChannel(ctx, c, patch, channel) }
 		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_PutChannel{PutChannel: request}}
 		put := func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.PutChannel(ctx, request)
@@ -69,15 +70,21 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 	return cmd
 }
 
-// findChannel gives a channel the id of the one that has its name and class, if there is one.
-func findChannel(ctx context.Context, c *cli.Client, channel *pb.Channel) error {
+// findChannel gives a channel the ID of the one that has its name and class, if there is one, and the settings that no flag changes.
+func findChannel(ctx context.Context, c *cli.Client, patch *cli.Patch, channel *pb.Channel) error {
 	r, err := c.Federation.ListChannels(ctx, &pb.ListChannelsRequest{})
+	if err != nil {
+		return err
+	}
 	for _, s := range r.GetChannels() {
-		if s.GetOwn() && s.GetChannel().GetName() == channel.GetName() && s.GetChannel().GetClass() == channel.GetClass() {
-			channel.Id = s.GetChannel().GetId()
+		if stored := s.GetChannel(); s.GetOwn() && stored.GetName() == channel.GetName() && stored.GetClass() == channel.GetClass() {
+			channel.Id = stored.GetId()
+			err := patch.Apply(stored, channel)
+			channel.Projection, channel.Selector, channel.Audience = stored.GetProjection(), stored.GetSelector(), stored.GetAudience()
+			return err
 		}
 	}
-	return err
+	return patch.Apply(&pb.Channel{}, channel) // this validates the flags
 }
 
 func importCommand(a *cli.App) *cobra.Command {

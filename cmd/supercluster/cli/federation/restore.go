@@ -9,6 +9,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/fault"
+	"supercluster/registry"
 )
 
 // subjectOf returns the record that a superseded change is about.
@@ -72,7 +73,8 @@ func restoreSuperseded(ctx context.Context, a *cli.App, c *cli.Client, all []*pb
 		return a.Print(r, note("deleted", r.GetHeader()))
 	}
 	r, err := c.Resources.PutResource(ctx, &pb.PutResourceRequest{
-		Resource: &pb.Resource{Value: s.GetKept().GetValue()}, ExpectRevision: revision, CreateOnly: s.GetCurrent() == nil, Options: options,
+		Resource:       registry.Replacement(&pb.Resource{Value: s.GetKept().GetValue()}),
+		ExpectRevision: revision, CreateOnly: s.GetCurrent() == nil, Options: options,
 	})
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ To keep the records, import them again, adopt them with ` + "`namespace federate
 	export := f.Bool("export", false, "print the records as apply documents")
 	discard := f.Bool("discard", false, "delete the records in this region")
 	dryRun := f.Bool("dry-run", false, "with --discard, list the records without deleting them")
-	yes := f.Bool("yes", false, "with --discard, do not ask for confirmation")
+	cli.YesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *export && *discard {
 			return fault.Field("--export", "cannot be used with --discard")
@@ -40,7 +40,7 @@ To keep the records, import them again, adopt them with ` + "`namespace federate
 		}
 		req := &pb.ListRetainedRequest{Prefix: cmp.Or(args...), Region: *region}
 		if *discard && !*dryRun {
-			return discardRetained(a, cmd, req, !*yes && a.Interactive())
+			return discardRetained(a, cmd, req)
 		}
 		all, err := listRetained(a, cmd, req)
 		if err != nil {
@@ -93,15 +93,17 @@ func exportRetained(a *cli.App, all []*pb.Retained) error {
 	return nil
 }
 
-func discardRetained(a *cli.App, cmd *cobra.Command, req *pb.ListRetainedRequest, ask bool) error {
-	if ask {
+func discardRetained(a *cli.App, cmd *cobra.Command, req *pb.ListRetainedRequest) error {
+	what := "the retained records"
+	if !cli.FlagIsSet(cmd, "yes") && a.Interactive() {
 		all, err := listRetained(a, cmd, req)
-		if err == nil && len(all) > 0 {
-			err = a.Confirm(cmd.Context(), "Discard "+cli.CountText(uint64(len(all)), "retained record")+"? This can allow requests that are rejected now.")
-		}
 		if err != nil {
 			return err
 		}
+		what = cli.CountText(uint64(len(all)), "retained record")
+	}
+	if err := a.ConfirmDestruction(cmd, "discard "+what+" and allow the requests that they reject"); err != nil {
+		return err
 	}
 	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 		r, err := pb.NewRetentionServiceClient(c.Conn).DiscardRetained(ctx, &pb.DiscardRetainedRequest{

@@ -39,9 +39,13 @@ afterwards. Other namespaces and other kinds keep their history. This frees no s
 		Example: "  supercluster kv compact 1200 -n staging\n  supercluster kv compact --current -t shop -n k8s", Args: cli.Args(0, 1),
 	}
 	message, current := cli.MessageFlag(cmd), cmd.Flags().Bool("current", false, "compact at the current revision of the region")
+	cli.YesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		revision, err := revisionOr(args, "--current", *current)
 		if err != nil {
+			return err
+		}
+		if err := a.ConfirmDestruction(cmd, "discard the earlier history of the namespace's keys"); err != nil {
 			return err
 		}
 		return write(a, cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) (err error) {

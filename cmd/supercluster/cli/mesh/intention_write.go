@@ -13,6 +13,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/internal/base/fault"
+	"supercluster/region/record"
 	"supercluster/registry/intention"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
@@ -22,6 +25,7 @@ const writeHelp = `
 
 SOURCE is [[TENANT/]NAMESPACE/]NAME[@REGION], where NAME is a service, gateway:GATEWAY or *. DESTINATION is a service in
 the namespace of -n. If an intention has the same source, destination and HTTP rule, the command changes its action.
+An intention that --name selects keeps its HTTP rules and its description, unless flags change or remove them.
 Use ` + "`apply`" + ` for an intention with several HTTP rules.`
 
 // atHome reads what a write would replace.
@@ -36,13 +40,16 @@ func writeCommand(a *cli.App, action pb.IntentionAction, short string) *cobra.Co
 		Example: fmt.Sprintf("  supercluster intention %s web db\n  supercluster intention %[1]s '*' db\n  supercluster intention %[1]s prod/web api --method GET --prefix /orders", verb),
 	}
 	m, rule, f := &pb.Intention{Action: action}, &pb.HTTPRule{}, cmd.Flags()
-	f.StringVar(&m.Name, "name", "", "name of the intention to create or replace (default SOURCE-DESTINATION)")
+	f.StringVar(&m.Name, "name", "", "name of the intention to create or change (default SOURCE-DESTINATION)")
 	f.StringVar(&m.Description, "description", "", "free-form description")
 	f.StringVar(&rule.Prefix, "prefix", "", "match only this path and the paths below it")
 	f.StringVar(&rule.Path, "path", "", "match only this path")
 	f.StringVar(&rule.Regex, "regex", "", "match only the paths that this RE2 expression matches")
 	f.StringSliceVar(&rule.Methods, "method", nil, "match only these methods")
 	headers, message := f.StringArray("header", nil, "match only requests with this header, as NAME=VALUE; can be repeated"), cli.MessageFlag(cmd)
+	patch := cli.NewPatch(cmd, "http or description", map[string]string{
+		"description": "description", "prefix": "http", "path": "http", "regex": "http", "method": "http", "header": "http",
+	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		m.Source, m.Destination = args[0], args[1]
 		if rule.Headers, err = parseHeaders(*headers, false); err != nil {
@@ -54,31 +61,34 @@ func writeCommand(a *cli.App, action pb.IntentionAction, short string) *cobra.Co
 		if err := policy.NormalizeIntention(m); err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error { return putIntention(ctx, a, c, m, *message) })
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error { return putIntention(ctx, a, c, m, patch, *message) })
 	}
 	return cmd
 }
 
-func putIntention(ctx context.Context, a *cli.App, c *cli.Client, m *pb.Intention, message string) (err error) {
+func putIntention(ctx context.Context, a *cli.App, c *cli.Client, m *pb.Intention, patch *cli.Patch, message string) error {
 	m.Tenant, m.Namespace = c.Tenant, c.Namespace
-	req := &pb.PutResourceRequest{Resource: &pb.Resource{Value: &pb.Resource_Intention{Intention: m}}}
-	if m.GetName() == "" {
+	named := m.GetName() != ""
+	if !named {
 		all, _, err := listIntentions(ctx, c, atHome(), "")
 		if err != nil {
 			return err
 		}
-		if old := sameCalls(all, m); old != nil {
-			m.Name, m.Description, req.ExpectRevision = old.GetName(), cmp.Or(m.GetDescription(), old.GetDescription()), old.GetOrigin().GetRevision()
-		} else {
-			m.Name, req.CreateOnly = freeName(all, m), true
+		m.Name = cmp.Or(sameCalls(all, m).GetName(), freeName(all, m))
+	}
+	r, err := resource.Edit{Kind: record.KindIntention, Given: m, Message: message, Change: func(stored proto.Message) error {
+		old := stored.(*pb.Intention)
+		if !named && !proto.Equal(callsOf(old), callsOf(m)) {
+			return fault.New(fault.Conflict, "intention %q was modified concurrently", m.GetName()).WithHint("run the command again")
 		}
-	}
-	if req.Options, err = c.WriteOptions(ctx, message); err != nil {
-		return err
-	}
-	r, err := c.Resources.PutResource(ctx, req)
+		old.Source, old.Destination, old.Action = m.GetSource(), m.GetDestination(), m.GetAction()
+		return patch.Apply(old, m)
+	}}.Write(ctx, c)
 	if err != nil {
 		return err
+	}
+	if len(m.GetHttp()) == 0 && len(r.GetResource().GetIntention().GetHttp()) > 0 {
+		r.Warnings = append(r.Warnings, "it still applies only to the requests that its HTTP rules match; to cover all, add --remove http")
 	}
 	if a.Flags.Output == cli.OutputTable {
 		a.Warn(intentionKind, m.GetName(), r.GetWarnings())

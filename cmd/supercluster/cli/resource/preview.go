@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -43,10 +42,11 @@ func (g *placementGuard) run(cmd *cobra.Command, kind string, prepare, change ca
 		if cli.KindName(kind) == "placement" {
 			return g.preview(&g.request, prepare, change)
 		}
-		if err := cmp.Or(
-			cli.RejectFlags(g.cmd, "applies only to placements", "dry-run"),
-			cli.RejectFlags(g.cmd, "applies only to placements and to `delete secret`", "yes"),
-		); err != nil {
+		flags := []string{"dry-run", "yes"}
+		if g.cmd.Name() == "delete" && (cli.KindName(kind) == "tenant" || cli.KindName(kind) == "secret") {
+			flags = flags[:1]
+		}
+		if err := cli.RejectFlags(g.cmd, "applies only to placements", flags...); err != nil {
 			return err
 		}
 	}

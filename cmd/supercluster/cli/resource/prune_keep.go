@@ -23,7 +23,7 @@ func (p *pruner) reasonToKeep(ctx context.Context, x *candidate) (string, error)
 		return "it decides the home of other records; use `supercluster delete placement`", nil
 	case *pb.Secret:
 		if m.GetStatus().GetVersion() != 0 {
-			return "its values would be destroyed; use `supercluster delete secret`", nil
+			return "it has values; use `supercluster secret delete` or `secret destroy`", nil
 		}
 	case *pb.TLSCertificate:
 		return p.reasonToKeepCertificate(x.Ref), nil

@@ -242,14 +242,15 @@ func Describe(kind string, m proto.Message) ([]byte, error) { return document.De
 
 func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete KIND NAME", Short: "Delete a resource and keep its history, or destroy a secret with all its versions",
-		Long:    "Delete a resource. Its history is kept, so `rollback` can restore it. Deleting a secret destroys the values of all its\nversions, which cannot be undone, so the command asks first on a terminal. `secret delete` can be undone." + kindHelp(),
+		Use: "delete KIND NAME", Short: "Delete a resource and keep its history",
+		Long: "Delete a resource. Its history is kept, so `rollback` can restore it. A secret stays listed, and its versions are\n" +
+			"unreadable until `secret undelete` restores them. Only `secret destroy` removes them." + kindHelp(),
 		Example: "  supercluster delete route shop -m 'moved to edge'", Args: cli.Args(2, 2),
 	}
 	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
 	g := previewer.guard(a, cmd)
 	if yes := cmd.Flag("yes"); yes != nil {
-		yes.Usage = "do not ask for confirmation (placements and secrets only)"
+		yes.Usage = "do not ask for confirmation (placements, and tenants with tokens, roles or bindings)"
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		change := func(ctx context.Context, c *cli.Client) error {
@@ -257,9 +258,13 @@ func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r, err := c.Resources.DeleteResource(ctx, &pb.DeleteResourceRequest{
+			req := &pb.DeleteResourceRequest{
 				Kind: args[0], Tenant: c.Tenant, Namespace: c.Namespace, Name: args[1], ExpectRevision: *expect, Options: options, Force: *force,
-			})
+			}
+			if cli.KindName(args[0]) == "secret" {
+				return deleteSecret(ctx, a, c, req)
+			}
+			r, err := c.Resources.DeleteResource(ctx, req)
 			if err != nil && cli.KindName(args[0]) == "route" {
 				return DeleteLeftBackends(ctx, a, c, args[1], *message, err)
 			} else if err != nil {
@@ -267,35 +272,19 @@ func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 			}
 			a.Warn(cli.KindName(args[0]), args[1], r.GetWarnings())
 			err = a.Print(r, func(t *cli.Table) {
-				outcome := "deleted"
-				if cli.KindName(args[0]) == "secret" {
-					outcome = "deleted and all its versions destroyed"
-				}
-				t.Note("%s %s %s, revision %s", cli.KindName(args[0]), args[1], outcome, cli.WrittenAt(r.GetHeader()))
+				t.Note("%s %s deleted, revision %s", cli.KindName(args[0]), args[1], cli.WrittenAt(r.GetHeader()))
 			})
 			if err != nil || cli.KindName(args[0]) != "route" {
 				return err
 			}
 			return DeleteBackends(ctx, a, c, args[1], *message)
 		}
-		if cli.KindName(args[0]) == "secret" {
-			return destroySecret(a, cmd, args[1], change)
+		if cli.KindName(args[0]) == "tenant" {
+			if err := ConfirmTenantDeletion(a, cmd, args[1]); err != nil {
+				return err
+			}
 		}
 		return g.run(cmd, args[0], g.deletion(args[1], *force), change)
 	}
 	return cmd
-}
-
-// destroySecret calls change, on a terminal only if the user confirms it.
-func destroySecret(a *cli.App, cmd *cobra.Command, name string, change call) error {
-	if err := cli.RejectFlags(cmd, "applies only to placements", "dry-run"); err != nil {
-		return err
-	}
-	if !cli.FlagIsSet(cmd, "yes") {
-		question := fmt.Sprintf("Unlike `secret delete`, this cannot be undone. Destroy all versions of secret %q?", name)
-		if err := a.Confirm(cmd.Context(), question); err != nil {
-			return err
-		}
-	}
-	return a.Call(cmd, change)
 }

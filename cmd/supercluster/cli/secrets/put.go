@@ -38,6 +38,7 @@ Without fields, the command changes only the settings that --description, --labe
 type putFlags struct {
 	merge, create    bool
 	remove           []string
+	removeLabels     []string
 	ifVersion        func() *uint64
 	ttl              lifetime
 	expires, regions string
@@ -70,7 +71,8 @@ func (p *putFlags) add(cmd *cobra.Command) {
 	f.StringVar(&p.expires, "expires", "", "time at which this version expires, in RFC 3339 format or as a date (midnight UTC)")
 	f.StringVar(&p.regions, "regions", "", "comma-separated regions that receive a read-only copy; empty for none")
 	f.StringVar(&p.settings.Description, "description", "", "purpose of the secret; it is not encrypted")
-	f.Var(cli.PairsFlag(&p.settings.Labels), "label", "KEY=VALUE, not encrypted (repeatable); replaces all labels")
+	f.Var(cli.PairsFlag(&p.settings.Labels), "label", "KEY=VALUE, not encrypted (repeatable); other labels are kept")
+	f.StringArrayVar(&p.removeLabels, "remove-label", nil, "remove the label with this `key` (repeatable)")
 	f.Uint32Var(&p.settings.MaxVersions, "max-versions", 0, "number of versions to keep, at most 100; 0 is the default of 10")
 	f.BoolVar(&p.settings.RequireVersion, "require-version", false, "reject later writes that do not specify --if-version")
 }
@@ -231,9 +233,10 @@ func (p *putFlags) request(cmd *cobra.Command, name string) (*pb.PutSecretReques
 	}
 	p.settings.Regions = strings.FieldsFunc(p.regions, func(r rune) bool { return r == ',' || r == ' ' })
 	for _, pair := range settingOfFlag {
-		if cmd.Flags().Changed(pair[0]) {
+		if cmd.Flags().Changed(pair[0]) || pair[1] == "labels" && len(p.removeLabels) > 0 {
 			r.Settings, r.Update = &p.settings, append(r.Update, pair[1])
 		}
 	}
+	r.MergeLabels, r.RemoveLabels = slices.Contains(r.GetUpdate(), "labels"), p.removeLabels
 	return r, nil
 }

@@ -113,7 +113,8 @@ func undeleteCommand(a *cli.App) *cobra.Command {
 		Use: "undelete NAME", Short: "Make a deleted or expired version readable again",
 		Example: "  supercluster secret undelete db/main\n  supercluster secret undelete db/main --version 2", Args: cli.Args(1, 1), ValidArgsFunction: completeName(a),
 	}
-	versions, message := versionFlag(cmd, "comma-separated versions to restore (default the current version)"), cli.MessageFlag(cmd)
+	versions := versionFlag(cmd, "comma-separated versions to restore (default the current version and those deleted with it)")
+	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return write(a, cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
 			r, err := pb.NewSecretServiceClient(c.Writes).UndeleteSecretVersions(ctx, &pb.UndeleteSecretVersionsRequest{
@@ -133,11 +134,20 @@ func destroyCommand(a *cli.App) *cobra.Command {
 		Use: "destroy NAME", Short: "Permanently remove a secret with all its versions, or only those of --version",
 		Long: `Permanently remove a secret with its settings and all its versions, or only the values of the versions in --version.
 This cannot be undone; ` + "`supercluster secret delete`" + ` can. Backups that were made earlier still contain the encrypted values.`,
-		Example: "  supercluster secret destroy db/main --version 1,2\n  supercluster secret destroy db/old", Args: cli.Args(1, 1), ValidArgsFunction: completeName(a),
+		Example: "  supercluster secret destroy db/main --version 1,2\n  supercluster secret destroy db/old --yes",
+		Args:    cli.Args(1, 1), ValidArgsFunction: completeName(a),
 	}
 	versions := versionFlag(cmd, "comma-separated versions to destroy (default the whole secret)")
 	ifVersion, message := ifVersionFlag(cmd), cli.MessageFlag(cmd)
+	cli.YesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		what := "all versions"
+		if len(*versions) > 0 {
+			what = versionsText(*versions, nil)
+		}
+		if err := a.ConfirmDestruction(cmd, fmt.Sprintf("destroy %s of secret %q", what, args[0])); err != nil {
+			return err
+		}
 		if len(*versions) > 0 {
 			return deleteVersions(a, cmd, *message, &pb.DeleteSecretVersionsRequest{Name: args[0], Versions: *versions, Destroy: true, ExpectVersion: ifVersion()})
 		}
@@ -147,7 +157,7 @@ This cannot be undone; ` + "`supercluster secret delete`" + ` can. Backups that 
 				return err
 			}
 			r, err := c.Resources.DeleteResource(ctx, &pb.DeleteResourceRequest{
-				Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: revision, Options: options,
+				Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: revision, Options: options, Destroy: true,
 			})
 			if err != nil {
 				return err

@@ -6,10 +6,12 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/region/record"
 	"supercluster/xds/wording"
 )
 
@@ -22,7 +24,8 @@ func RouteCommand(a *cli.App) *cobra.Command {
 
 func routePutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "put NAME", Short: "Create or replace a route",
+		Use: "put NAME", Short: "Create or change a route",
+		Long:    "Create or change a route. --host replaces all hosts." + cli.PatchHelp,
 		Example: "  supercluster route put shop --host shop.example --prefix / --service web", Args: cli.Args(1, 1),
 	}
 	var route pb.Route
@@ -33,20 +36,27 @@ func routePutCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&route.Port, "port-name", "", "named port of the service; empty for the default port")
 	f.BoolVar(&route.ShortNames, "short-names", false, "with --host '*', also serve a sidecar's requests for hosts without a dot")
 	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
-	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+	patch := cli.NewPatch(cmd, "match, backends or rewrite", map[string]string{
+		"host": "hosts", "prefix": "prefix", "service": "service", "port-name": "port", "short-names": "short_names",
+	})
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
 		route.Tenant, route.Namespace, route.Name = c.Tenant, c.Namespace, args[0]
 		if err := resource.CheckFields(ctx, c, &route); err != nil {
 			return err
 		}
-		r, err := c.Registry.PutRoute(ctx, &pb.PutRouteRequest{Route: &route, ExpectRevision: *expect, Options: options})
+		change := func(stored proto.Message) error { return patch.Apply(stored, &route) }
+		put, err := resource.Edit{Kind: record.KindRoute, Given: &route, Change: change, Expect: *expect, Message: *message}.Write(ctx, c)
 		if err != nil {
 			return err
 		}
+		r := &pb.PutRouteResponse{Header: put.GetHeader(), Route: put.GetResource().GetRoute(), Warnings: put.GetWarnings()}
 		if a.Flags.Output == cli.OutputTable {
 			a.WarnRoute(args[0], r.GetWarnings())
 		}
 		return a.Print(r, func(t *cli.Table) {
-			t.Note("route %s: %s%s to %s, revision %d", args[0], strings.Join(route.Hosts, ","), route.Prefix, route.Service, r.GetHeader().GetRevision())
+			m := r.GetRoute()
+			t.Note("route %s: %s%s to %s, revision %d",
+				args[0], strings.Join(m.GetHosts(), ","), m.GetPrefix(), goesTo(m), r.GetHeader().GetRevision())
 		})
 	})
 }
