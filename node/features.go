@@ -23,7 +23,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	checker, healthChecks := newHealth(e)
 	e.observed = checker.Observed()
 	proxies, xdsServer := newXDS(e, keys.envelope, authority, api, later)
-	schedules, backups := newBackupSchedules(e, api, later)
+	schedules, backups := newBackupSchedules(e, keys.ring, api, later)
 	if err := errors.Join(auditing.err, keyRing.err, meshCA.err, xdsServer.err, backups.err); err != nil {
 		return nil, nil, err
 	}

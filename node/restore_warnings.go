@@ -172,8 +172,8 @@ func (r *inspectedRows) vaultWarnings(view *registry.View, at time.Time) (all []
 			"`supercluster token revoke ACCESSOR --tenant TENANT`; see docs/operations/backup.md", vault, secretIDs, consul))
 	}
 	if r.hasTransit {
-		all = append(all, "the backup has transit keys; keys and versions that were created later are lost, so their ciphertexts cannot be decrypted, and the "+
-			"next rotation gives a lost version's number to another key; restore the newest backup that you have")
+		all = append(all, "the backup has transit keys; keys and versions that were created later are lost, "+
+			"so their ciphertexts cannot be decrypted; restore the newest backup that you have")
 	}
 	if r.hasStaticRoles {
 		all = append(all, "a static database role that was rotated after the backup serves a password that no longer works; "+

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"os"
 	"time"
 
@@ -9,16 +10,23 @@ import (
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/schedule"
+	"supercluster/secrets/keyring"
 )
 
 // newBackupSchedules runs backup schedules, and reports their backups to the API.
-func newBackupSchedules(e env, api *pendingAPI, later *late) (*schedule.Runner, feature) {
+func newBackupSchedules(e env, ring *keyring.Ring, api *pendingAPI, later *late) (*schedule.Runner, feature) {
 	c := e.config
 	cfg := schedule.Config{
 		Region: e.region, Node: c.Node, Version: e.version, Paused: c.Backup.Paused, Check: region.CheckBackup,
 		Access: archive.Access{Getenv: os.Getenv, File: c.Backup.Credentials},
 		Made:   func(at time.Time, size uint64, took time.Duration) { api.server.NoteBackup(at, size, took) },
 		Log:    e.log("backup"), Meter: e.meter("backup"),
+	}
+	cfg.Keys = func(ctx context.Context, group bool) ([]keyring.BackupKey, error) {
+		if group {
+			return later.group.BackupKeys(ctx)
+		}
+		return ring.BackupKeys(ctx)
 	}
 	if e.identity != nil {
 		cfg.RegionID = e.identity.RegionID

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -10,8 +9,8 @@ import (
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/inputfile"
 	"supercluster/internal/config"
+	"supercluster/internal/security/keyfiles"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -21,30 +20,7 @@ import (
 )
 
 // loadSecretsKey reads the file of secrets.key; nil when none is named.
-func loadSecretsKey(path string) (*envelope.Key, error) { return loadKeyFile("secrets.key", path) }
-
-func loadKeyFile(setting, path string) (*envelope.Key, error) {
-	if path == "" {
-		return nil, nil
-	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "cannot read %s %s", setting, path).
-			WithHint("copy the file from another node or from your copy; only for a new region, generate a key with `openssl rand -base64 32`")
-	}
-	if mode := info.Mode().Perm(); mode&0o007 != 0 {
-		return nil, fault.New(fault.Invalid, "%s %s has mode %04o, so every user of this machine can access it", setting, path, mode).WithHint("chmod 600 %s", path)
-	}
-	text, err := inputfile.Read(path)
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "cannot read %s %s", setting, path).WithHint("check that it is a file that the server's user can read")
-	}
-	key, err := envelope.Parse(text)
-	if why, ok := fault.As(err); ok {
-		return nil, fault.New(fault.Invalid, "%s %s is not a valid key: %s", setting, path, why.Message).WithHint("%s", why.Hint)
-	}
-	return key, err
-}
+func loadSecretsKey(path string) (*envelope.Key, error) { return keyfiles.Load("secrets.key", path) }
 
 // keySource reads the keys that the configuration names. It is safe for concurrent use.
 type keySource struct {
@@ -60,7 +36,7 @@ func (s *keySource) configure(c config.Server) (missing []error, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, current := loadSecretsKey(c.Secrets.Key)
-	_, previous := loadKeyFile("secrets.previous-key", c.Secrets.PreviousKey)
+	_, previous := keyfiles.Load("secrets.previous-key", c.Secrets.PreviousKey)
 	for _, err := range []error{current, previous} {
 		if errors.Is(err, fs.ErrNotExist) && hasData(c) {
 			missing = append(missing, err)
@@ -72,7 +48,7 @@ func (s *keySource) configure(c config.Server) (missing []error, err error) {
 	if k := c.Secrets.KMS; k.Empty() {
 		transit = nil
 	} else if k != s.config.KMS {
-		transit, err = kms.New(kms.Config{Address: k.Address, Namespace: k.Namespace, Mount: k.Mount, Key: k.Key, TokenFile: k.TokenFile, CA: k.CA})
+		transit, err = keyfiles.KMS(c.Secrets)
 		if err != nil {
 			return nil, err
 		}
@@ -92,9 +68,7 @@ func (s *keySource) configure(c config.Server) (missing []error, err error) {
 func (s *keySource) load() keyring.Keys {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key, err := loadSecretsKey(s.config.Key)
-	previous, previousErr := loadKeyFile("secrets.previous-key", s.config.PreviousKey)
-	keys := keyring.Keys{Key: key, Previous: previous, DecryptOnly: s.config.KMS.DecryptOnly, Problem: cmp.Or(err, previousErr)}
+	keys := keyfiles.Files(s.config)
 	if s.kms != nil {
 		keys.KMS = s.kms
 	}

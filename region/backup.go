@@ -81,7 +81,8 @@ func (r *Region) StateHash(ctx context.Context) (h Hashes, err error) {
 	if h.State, err = state.Hash(rows); err != nil {
 		return h, err
 	}
-	h.Content, err = state.Content(rows)
+	restore, _ := r.LastRestore() // until it is known, the revision has not been raised
+	h.Content, err = state.ContentBefore(rows, restore)
 	return h, err
 }
 

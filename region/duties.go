@@ -54,11 +54,19 @@ func (r *Region) arrive(ctx context.Context, p *parts) error {
 	if err := r.learnHistory(ctx, p, false); err != nil || ctx.Err() != nil {
 		return err
 	}
+	r.passLostRevisions(ctx, p, false)
+	if ctx.Err() != nil {
+		return nil
+	}
 	r.check.announce(ctx)
 	close(r.ready)
 	r.log.Info("node is ready", "region", r.cfg.Region, "node", r.cfg.Node, "replica", p.folder.Replica())
 	r.again(ctx, "writing this node's record", func(ctx context.Context) error { return r.writeNode(ctx, p) })
-	return r.learnHistory(ctx, p, true)
+	if err := r.learnHistory(ctx, p, true); err != nil {
+		return err
+	}
+	r.passLostRevisions(ctx, p, true)
+	return nil
 }
 
 // learnRegion waits until the state has the region's id; false when ctx ends first. Whoever sees none proposes one,

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"
@@ -21,8 +19,10 @@ type historyRecord struct {
 	Origin uint64 `json:"origin"`
 	// Restored is the data revision of the backup that this history began with, if there was one.
 	Restored *uint64 `json:"restored,omitempty"`
-	// Floor is the time of that restore in microseconds. It is 0 in a group, which raises its revision before it serves.
+	// Floor is the time of that restore in microseconds. Older releases did not always record it.
 	Floor uint64 `json:"floor,omitempty"`
+	// Raises is set if the revisions were raised before any node became ready, which release 0.5.0 did not do.
+	Raises bool `json:"raises,omitempty"`
 }
 
 // storedHistory returns the history id in the state, which is empty if there is none, and the
@@ -78,9 +78,7 @@ func (r *Region) proposeHistory(ctx context.Context, p *parts, revision uint64) 
 	}
 	if p.folder.JustRestored() || p.folder.Restored() > 0 && revision > 0 {
 		rec.Restored = new(cmp.Or(p.startRevision, r.Freshness().Positions.Data))
-		if !backup.OfGroup(r.cfg.Region, hex.EncodeToString(r.cfg.ID[:])) {
-			rec.Floor = uint64(time.Now().UnixMicro())
-		}
+		rec.Floor, rec.Raises = uint64(time.Now().UnixMicro()), true
 	}
 	txn, err := r.nodeTxn(p)
 	if err != nil {
@@ -113,37 +111,4 @@ func (r *Region) HistoryID() string {
 		return ""
 	}
 	return p.folder.History().Describe().ID
-}
-
-// RestoredRevision returns the data revision of the backup that the region was last restored from. It
-// fails on a restored node until the region has recorded that revision.
-func (r *Region) RestoredRevision() (revision uint64, restored bool, err error) {
-	rec, err := r.currentHistory()
-	if err != nil || rec.Restored == nil {
-		return 0, false, err
-	}
-	return *rec.Restored, true, nil
-}
-
-// RestoreFloor returns a revision above all that were issued before the last restore, or 0 if none is needed. It fails as
-// RestoredRevision does.
-func (r *Region) RestoreFloor() (uint64, error) {
-	rec, err := r.currentHistory()
-	return rec.Floor, err
-}
-
-// currentHistory returns an empty record if the stored one is from a backup.
-func (r *Region) currentHistory() (historyRecord, error) {
-	p := r.parts.Load()
-	if p == nil {
-		return historyRecord{}, fault.New(fault.Unavailable, "this node is not running")
-	}
-	var rec historyRecord
-	if _, err := p.readJSON(state.HistoryKey(), &rec); err != nil || rec.Origin == p.folder.Roster().Origin {
-		return rec, err
-	}
-	if p.folder.Restored() > 0 {
-		return historyRecord{}, fault.New(fault.Unavailable, "this node is starting")
-	}
-	return historyRecord{}, nil
 }

@@ -80,6 +80,9 @@ func (r *Region) Get(ctx context.Context, k record.Key, revision uint64, level r
 	if err != nil {
 		return record.Record{}, false, record.Freshness{}, err
 	}
+	if err := p.checkNotLost(k.Shard, revision); err != nil {
+		return record.Record{}, false, record.Freshness{}, err
+	}
 	fresh := p.freshness(level)
 	rec, found, at, err := p.store.Get(k, revision)
 	return rec, found, fresh.at(at), err
@@ -89,6 +92,9 @@ func (r *Region) Get(ctx context.Context, k record.Key, revision uint64, level r
 func (r *Region) Range(ctx context.Context, rng record.Range, revision uint64, level record.Level) (record.RangeResult, record.Freshness, error) {
 	p, err := r.reach(ctx, level)
 	if err != nil {
+		return record.RangeResult{}, record.Freshness{}, err
+	}
+	if err := p.checkNotLost(rng.Shard, revision); err != nil {
 		return record.RangeResult{}, record.Freshness{}, err
 	}
 	fresh := p.freshness(level)

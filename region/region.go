@@ -118,6 +118,8 @@ type Region struct {
 type parts struct {
 	// startRevision is the data revision at which the node began its duties, or 0 if it had no state yet.
 	startRevision uint64
+	// restore is set once the revisions that a restore has lost cannot be issued again.
+	restore atomic.Pointer[record.Restore]
 
 	folder *node.Folder
 	node   *node.Node

@@ -220,6 +220,8 @@ func restoreBase(h *backup.Header, t *backup.Trailer, members []string) uint64 {
 	const perRestore, restores = 256, 1 << 20
 	d := sha256.New()
 	d.Write(t.Hash[:])
+	// Release 0.5.0 restores another state from the same backup, so its members must not join these.
+	d.Write(binary.AppendUvarint(nil, state.SystemGap(h.FeatureLevel)))
 	for _, name := range slices.Sorted(slices.Values(members)) {
 		d.Write(append([]byte(name), 0))
 	}

@@ -61,6 +61,9 @@ func normalBackupSchedule(m proto.Message) (proto.Message, error) {
 	s.Every = cmp.Or(s.Every, durationpb.New(defaultBackupEvery))
 	s.ChangesEvery = cmp.Or(s.ChangesEvery, durationpb.New(defaultChangesEvery))
 	s.Keep = cmp.Or(s.Keep, defaultBackupsKept)
+	if s.GetPlaintext() && len(s.GetRecipients()) > 0 {
+		return s, fault.Field("backup_schedule.plaintext", "cannot be used with recipients")
+	}
 	return s, cmp.Or(valid.Label("backup_schedule.name", s.GetName()), validBackupTarget(s), validBackupTimes(s), validRecipients(s.GetRecipients()))
 }
 

@@ -194,7 +194,8 @@ func (r *Reads) awaitToken(ctx context.Context, t session, subject progress.Subj
 			return err
 		}
 	}
-	w.Unreached = reached.Of(t.shard) < t.revision
+	restore, _ := record.RestoreOf(r.cfg.Region) // until it is known, the lost revisions have not been reached
+	w.Unreached = reached.Of(t.shard) < t.revision || restore.Lost(t.shard, t.revision)
 	if r.tracker != nil {
 		if err := r.tracker.AwaitWrite(ctx, w, subject, classes); err != nil {
 			return err

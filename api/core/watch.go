@@ -183,6 +183,13 @@ func (w *Watches) start(ctx context.Context, fromRevision uint64, shard uint32) 
 		}
 		return at, at.Of(shard) + 1, err
 	}
+	restore, err := record.RestoreOf(w.cfg.Region)
+	if err == nil && fromRevision != restore.Raised {
+		err = restore.Check(shard, fromRevision-1)
+	}
+	if err != nil {
+		return now, 0, err
+	}
 	// Follow judges too, when it reads; a refusal before the header is one that HTTP has a status for.
 	if floor := w.cfg.Region.Status().Compacted.Of(shard); fromRevision < floor {
 		return now, 0, fault.New(fault.Compacted, "revision %d has been compacted", fromRevision).WithRevision(floor).

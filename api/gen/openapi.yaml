@@ -7706,9 +7706,9 @@ components:
                     items:
                         type: string
                     description: |-
-                        Public keys in age format (`age1...`). If set, backups are encrypted, and any of the
-                         corresponding private keys can decrypt them.
-                         Default: no encryption.
+                        Public keys in age format (`age1...`). If set, only the corresponding private keys can
+                         decrypt the backups.
+                         Default: backups are encrypted for the `secrets.key` or KMS key of the region.
                          Limit: at most 32 entries.
                 profile:
                     type: string
@@ -7720,6 +7720,12 @@ components:
                     type: boolean
                     description: |-
                         Suspends the schedule, so that no backups are written or deleted.
+                         Default: `false`.
+                plaintext:
+                    type: boolean
+                    description: |-
+                        Writes unencrypted backups. A region without `secrets.key` or a KMS requires either this or
+                         `recipients`.
                          Default: `false`.
                 meta:
                     allOf:

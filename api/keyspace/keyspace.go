@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
-	"sync/atomic"
 	"time"
 
 	"supercluster/api/core"
@@ -43,8 +42,6 @@ type Keys struct {
 	hub    hub
 	counts counts
 	sights sights
-	// newRevisions is set once no revision can repeat one that a restore has lost.
-	newRevisions atomic.Bool
 }
 
 // New returns the keys of a region. It starts nothing.
@@ -183,6 +180,7 @@ func (s Space) allowRead(span Span) error {
 // snapshot is the state of this node at one revision. It must be released.
 type snapshot struct {
 	place
+	restore          record.Restore
 	rows             state.Reader
 	revision, system uint64
 	release          func()
@@ -230,7 +228,8 @@ func pin(region Region, at place) (*snapshot, error) {
 		release()
 		return nil, err
 	}
-	return &snapshot{place: at, rows: rows, revision: positions.Data, system: positions.System, release: release}, nil
+	restore, _ := record.RestoreOf(region) // until it is known, the lost revisions are in the future
+	return &snapshot{place: at, rows: rows, revision: positions.Data, system: positions.System, restore: restore, release: release}, nil
 }
 
 // open resolves the namespace and pins its state.
@@ -246,6 +245,9 @@ func (s Space) open(ctx context.Context, local bool) (*snapshot, error) {
 func (s *snapshot) readable(revision uint64) error {
 	if revision > s.revision {
 		return fault.New(fault.FutureRevision, "revision %d does not exist yet; the latest is %d", revision, s.revision).WithRevision(s.revision)
+	}
+	if err := s.restore.Check(record.ShardData, revision); err != nil {
+		return err
 	}
 	floor, err := state.KeyFloor(s.rows, s.tenant, s.namespace)
 	if err == nil && revision < floor {

@@ -61,9 +61,6 @@ func (s Space) PrepareGrant(ctx context.Context, id uint64, ttl time.Duration, r
 	if err != nil {
 		return nil, err
 	}
-	if err := s.keys.awaitNewRevisions(ctx); err != nil {
-		return nil, err
-	}
 	if id == 0 {
 		id = newLeaseID(options.GetRequestId())
 	}

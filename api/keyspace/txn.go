@@ -168,9 +168,6 @@ func (s Space) PrepareWrite(ctx context.Context, conditions []Compare, write Op,
 	if w.at, err = s.admit(ctx, &w.txn); err != nil {
 		return nil, err
 	}
-	if err := s.keys.awaitNewRevisions(ctx); err != nil {
-		return nil, err
-	}
 	w.Store, w.Op = s.keys.cfg.Core.Writes, record.Op{Type: record.OpTxn, Txn: w.txn.stored(w.at)}
 	s.sign(ctx, w.at, &w.Op, options)
 	return w, nil

@@ -16,11 +16,6 @@ var errRequestIDReused = fault.New(fault.Conflict, "the request ID was already u
 
 // propose has the region apply an operation on behalf of the caller.
 func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.WriteOptions) (record.Result, error) {
-	if op.Txn != nil || op.Grant != nil {
-		if err := s.keys.awaitNewRevisions(ctx); err != nil {
-			return record.Result{}, err
-		}
-	}
 	s.sign(ctx, at, &op, options)
 	result, err := s.keys.cfg.Core.Writes.Apply(ctx, op)
 	return s.judge(at, op, result, err)

@@ -210,6 +210,11 @@ func (c *documentCheck) put(ctx context.Context, draft *registry.Draft, i uint32
 			return record.Op{}, nil, err
 		}
 	}
+	if s, ok := c.items[i].Message.(*pb.BackupSchedule); ok {
+		if err := c.api.checkSchedule(ctx, s); err != nil {
+			return record.Op{}, nil, err
+		}
+	}
 	before := draft.View()
 	op, stored, err := draft.Put(c.items[i])
 	if err == nil && c.denied[i] == nil {

@@ -14,8 +14,10 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/region/archive"
 	"supercluster/region/backup"
 	"supercluster/registry/access"
+	"supercluster/secrets/keyring"
 )
 
 // backupChunk is how much of a backup one message carries.
@@ -28,7 +30,7 @@ func (k clusterService) Backup(req *pb.BackupRequest, stream grpc.ServerStreamin
 	if err := c.Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindCluster, Name: "backup"}); err != nil {
 		return err
 	}
-	write, err := k.backupWriter(req)
+	write, keys, err := k.backupWriter(req)
 	if err != nil {
 		return err
 	}
@@ -38,7 +40,7 @@ func (k clusterService) Backup(req *pb.BackupRequest, stream grpc.ServerStreamin
 	}
 	defer done()
 	began := time.Now()
-	trailer, size, err := k.sendBackup(stream, write)
+	trailer, size, err := k.sendBackup(stream, write, archive.Protection{Plaintext: req.GetPlaintext(), Keys: keys})
 	took := time.Since(began)
 	if err != nil || !req.GetGroup() { // a backup of the group does not make that of the region any newer
 		k.api.backups.note(stream.Context(), err, began, size, took)
@@ -58,24 +60,48 @@ type localBackups interface {
 	BackupLocal(ctx context.Context, w io.Writer, version string, at time.Time) (backup.Trailer, error)
 }
 
-func (k clusterService) backupWriter(req *pb.BackupRequest) (backupFunc, error) {
+// backupKeys returns the keys that encrypt a backup.
+type backupKeys = func(context.Context) ([]keyring.BackupKey, error)
+
+func (k clusterService) backupWriter(req *pb.BackupRequest) (backupFunc, backupKeys, error) {
 	if req.GetGroup() {
 		group, err := k.api.group()
+		if err != nil {
+			return nil, nil, err
+		}
 		return func(ctx context.Context, w io.Writer, _ string, at time.Time) (backup.Trailer, error) {
 			return group.BackupGroup(ctx, w, req.GetLocal(), at)
-		}, err
+		}, group.BackupKeys, nil
 	}
 	if !req.GetLocal() {
-		return k.api.cfg.Region.Backup, nil
+		return k.api.cfg.Region.Backup, k.api.cfg.Ring.BackupKeys, nil
 	}
 	if r, ok := k.api.cfg.Region.(localBackups); ok {
-		return r.BackupLocal, nil
+		return r.BackupLocal, k.api.cfg.Ring.BackupKeys, nil
 	}
-	return nil, fault.New(fault.Unsupported, "this server does not support backups at consistency level local")
+	return nil, nil, fault.New(fault.Unsupported, "this server does not support backups at consistency level local")
+}
+
+// protect copies a backup to w, encrypted as its feature level and a protection require.
+func protect(ctx context.Context, w io.Writer, plain io.Reader, protection archive.Protection) error {
+	h, plain, err := backup.PeekHeader(plain)
+	if err != nil {
+		return err
+	}
+	encryption, err := protection.For(ctx, h.FeatureLevel)
+	if err != nil {
+		return err
+	}
+	return archive.Encrypt(w, encryption.Recipients, func(w io.Writer) error {
+		_, err := io.Copy(w, plain)
+		return err
+	})
 }
 
 // sendBackup sends a backup and gives its end and the bytes that were sent.
-func (k clusterService) sendBackup(stream grpc.ServerStreamingServer[pb.BackupResponse], write backupFunc) (t backup.Trailer, size uint64, err error) {
+func (k clusterService) sendBackup(
+	stream grpc.ServerStreamingServer[pb.BackupResponse], write backupFunc, protection archive.Protection,
+) (t backup.Trailer, size uint64, err error) {
 	limit := k.api.cfg.BackupTimeout
 	ctx, cancel := context.WithTimeoutCause(stream.Context(), limit, fault.New(fault.SlowConsumer,
 		"the client did not download the whole backup within %s; the backup was aborted to free disk space on this node", limit).
@@ -86,7 +112,11 @@ func (k clusterService) sendBackup(stream grpc.ServerStreamingServer[pb.BackupRe
 	chunks := newChunkSender(ctx, stream, k.api.cfg.SendTimeout)
 	defer chunks.close()
 	out := bufio.NewWriterSize(chunks, backupChunk)
-	t, err = write(ctx, out, k.api.cfg.Version, time.Now())
+	protection.ShowFileKey = func(key []byte) { chunks.fileKey = key }
+	err = archive.Pipe(func(w io.Writer) (err error) {
+		t, err = write(ctx, w, k.api.cfg.Version, time.Now())
+		return err
+	}, func(plain io.Reader) error { return protect(ctx, out, plain, protection) })
 	if err == nil {
 		err = out.Flush()
 	}
@@ -139,6 +169,7 @@ type chunkSender struct {
 	done    chan error              // one result for each message taken from queue
 	late    bool
 	sent    uint64 // bytes that the stream took
+	fileKey []byte // goes with the next message
 }
 
 func newChunkSender(ctx context.Context, stream grpc.ServerStreamingServer[pb.BackupResponse], timeout time.Duration) *chunkSender {
@@ -157,10 +188,10 @@ func (c *chunkSender) Write(p []byte) (int, error) {
 	sent := 0
 	for len(p) > 0 {
 		n := min(len(p), backupChunk)
-		if err := c.send(&pb.BackupResponse{Data: bytes.Clone(p[:n])}); err != nil {
+		if err := c.send(&pb.BackupResponse{Data: bytes.Clone(p[:n]), FileKey: c.fileKey}); err != nil {
 			return sent, err
 		}
-		sent, p = sent+n, p[n:]
+		sent, p, c.fileKey = sent+n, p[n:], nil
 		c.sent += uint64(n)
 	}
 	return sent, nil

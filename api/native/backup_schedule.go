@@ -6,6 +6,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
+	"supercluster/region/record"
 	"supercluster/registry/access"
 )
 
@@ -29,6 +31,18 @@ func (b backupService) ListScheduleStatus(ctx context.Context, _ *pb.ListSchedul
 		return &pb.ListScheduleStatusResponse{}, nil
 	}
 	return b.api.cfg.Schedules.Status(ctx)
+}
+
+// checkSchedule rejects a schedule that would write plaintext without having asked for it.
+func (api *API) checkSchedule(ctx context.Context, s *pb.BackupSchedule) error {
+	if s == nil || s.GetPlaintext() || len(s.GetRecipients()) > 0 || api.cfg.Schedules == nil {
+		return nil
+	}
+	if api.cfg.Region.Status().FeatureLevel < record.LevelSafeDefaults || api.cfg.Ring.HasKey(ctx) {
+		return nil
+	}
+	return fault.Field("backup_schedule.recipients", "is required, because the region has no secrets.key or KMS key to encrypt backups with").
+		WithHint("add a key from `supercluster backup keygen`, or set `plaintext: true`")
 }
 
 // scheduleWarnings tells whoever wrote a schedule that it will fail. It is stored anyway, since the storage may only be away for now.

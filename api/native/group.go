@@ -10,11 +10,13 @@ import (
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/secrets/keyring"
 )
 
 // groupHost is implemented by a Survival that hosts the group of the surviving namespaces.
 type groupHost interface {
 	BackupGroup(ctx context.Context, w io.Writer, local bool, at time.Time) (backup.Trailer, error)
+	BackupKeys(ctx context.Context) ([]keyring.BackupKey, error)
 	GroupFederation(ctx context.Context) (*pb.GetFederationResponse, error)
 	UnfenceGroup(ctx context.Context, principal string) (*pb.UnfenceResponse, error)
 }

@@ -67,6 +67,9 @@ func (r resourceService) put(
 	if err := r.api.checkSurvival(ctx, in.GetNamespace()); err != nil {
 		return nil, nil, err
 	}
+	if err := r.api.checkSchedule(ctx, in.GetBackupSchedule()); err != nil {
+		return nil, nil, err
+	}
 	done, err := r.api.core.Writes.Resource(ctx, c, ref, in, cond, o)
 	if err != nil {
 		return nil, nil, notFederated(err, ref)

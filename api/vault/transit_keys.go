@@ -34,10 +34,8 @@ func describeKey(req *request, k *vaultengines.Key, err error) (response, error)
 		return notFound, err
 	}
 	versions := object{}
-	for version := k.MinDecryption; version <= k.Latest(); version++ {
-		if k.Has(version) {
-			versions[strconv.Itoa(version)] = k.Created[version-1]
-		}
+	for version, created := range k.Versions() {
+		versions[strconv.Itoa(version)] = created
 	}
 	data := object{
 		"name": req.name, "type": k.Type, "keys": versions, "latest_version": k.Latest(), "derived": k.Derived, "deletion_allowed": k.Deletable,

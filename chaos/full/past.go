@@ -160,7 +160,7 @@ func (w *world) back(ctx context.Context, s *site, n *schedule.Nemesis, exchange
 func (w *world) oldBackup(ctx context.Context, n *schedule.Nemesis) (string, error) {
 	s := w.find(n.Targets[0])
 	folder := filepath.Join(w.fleet.Group.Dir, fmt.Sprintf("backup-%d", n.Start))
-	if out, err := w.program(ctx, s, "backup", "create", "--out", folder, "--server", strings.Join(s.GRPC, ",")); err != nil {
+	if out, err := w.program(ctx, s, "backup", "create", "--plaintext", "--out", folder, "--server", strings.Join(s.GRPC, ",")); err != nil {
 		return out, err
 	}
 	files, err := filepath.Glob(filepath.Join(folder, "*.scbackup"))

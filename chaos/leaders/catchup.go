@@ -92,7 +92,7 @@ func (r *runner) fill(ctx context.Context, records int) error {
 // restore begins the region again from a backup of it.
 func (r *runner) restore(ctx context.Context) error {
 	folder := filepath.Join(r.group.Dir, "backups")
-	if _, err := r.command(ctx, "backup", "create", "--out", folder); err != nil {
+	if _, err := r.command(ctx, "backup", "create", "--plaintext", "--out", folder); err != nil {
 		return err
 	}
 	files, _ := filepath.Glob(filepath.Join(folder, "dc1*"))

@@ -51,7 +51,7 @@ func (r *run) addOperationProbes(ctx context.Context) error {
 			return err
 		}
 		if err := apply(ctx, admin,
-			fmt.Sprintf("{kind: backup-schedule, name: main, to: %q, every: 5m, changes_every: 5s, keep: 2}", region.backups()),
+			fmt.Sprintf("{kind: backup-schedule, name: main, to: %q, every: 5m, changes_every: 5s, keep: 2, plaintext: true}", region.backups()),
 			fmt.Sprintf("{kind: secret, name: %s, max_versions: 3, rotation: {every: 720h, password: {field: key}}}", rotated),
 		); err != nil {
 			return err

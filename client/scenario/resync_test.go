@@ -50,8 +50,8 @@ func (s *suite) compaction(t *testing.T) {
 	all.reaches(t, object{changed: 4, deleted: 4, same: 1, added: 1})
 }
 
-// restore restores one backup twice. The first time, the region is behind the clients. The second
-// time, it has passed their revision before they reconnect, so that their position looks valid.
+// restore restores one backup twice. The region continues above the revision of the clients, so their
+// position looks valid. The second time, it has also been written to before they reconnect.
 func (s *suite) restore(t *testing.T) {
 	const name, deleted, added = "app/restore/value", "app/restore/deleted", "app/restore/added"
 	saved := object{name: "saved", deleted: "saved"}
@@ -84,14 +84,14 @@ func (s *suite) restore(t *testing.T) {
 	lost := diverge("lost")
 	s.restoreFrom(t, backup)
 	restored()
-	if revision := s.settle(t).Revision; revision >= lost {
-		t.Fatalf("the restored region is at revision %d, which is not behind %d", revision, lost)
+	if revision := s.settle(t).Revision; revision <= lost {
+		t.Fatalf("the restored region is at revision %d, which is not above %d", revision, lost)
 	}
 
 	lost = diverge("lost again")
 	s.clients.whilePaused(t, func() {
 		s.restoreFrom(t, backup)
-		advance(lost + 50)
+		advance(s.settle(t).Revision + 50)
 	})
 	restored()
 	one.isCurrent(t, diverge("new"))

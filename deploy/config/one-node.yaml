@@ -32,7 +32,7 @@ listen:
 # Required to store namespaces that survive the loss of a region; see docs/guides/survive-a-region.md.
 #federation: {host-group: true}
 
-# Required to store gateway certificates: 32 random bytes in base64, mode 0600.
+# Encrypts backups, and is required to store gateway certificates: 32 random bytes in base64, mode 0600.
 #secrets: {key: /etc/supercluster/secrets.key}
 
 log:

@@ -19,7 +19,7 @@ restore:
   from: ""
   # The volume to mount at /restore, such as {persistentVolumeClaim: {claimName: backups}}.
   volume: {}
-  # Secret with backup.key, for encrypted backups.
+  # Secret with backup.key, for backups with recipients. Others are decrypted with the secrets.key in keySecret, or with the KMS.
   ageKeySecret: ""
   # As the flags of `supercluster backup restore`. The default is the latest state.
   at: ""
@@ -50,7 +50,7 @@ certificates:
 # *.RELEASE-nodes.NAMESPACE.svc.CLUSTERDOMAIN and RELEASE.NAMESPACE.svc. Renewal does not require a restart.
 # If it is set, the chart generates no Secret at all.
 tlsSecret: ""
-# Your own Secret with secrets.key, for the mesh, secrets, gateway certificates and webhooks.
+# Your own Secret with secrets.key, for the mesh, secrets, gateway certificates, webhooks and backups.
 # Without tlsSecret or a KMS, the default is the generated RELEASE-key.
 keySecret: ""
 # Secret with s3.ini, the credentials for backup schedules.

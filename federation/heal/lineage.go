@@ -45,11 +45,11 @@ func (h *healing) beginLineage(fromBackup bool) error {
 	if !fromBackup {
 		return nil
 	}
-	// Other nodes may have written before this one started. In all releases, region.RestoreBackup
-	// ends the reason of the fence with the revision of the backup.
+	// The restore has raised the revision, and other nodes may have written since. In all releases,
+	// region.RestoreBackup ends the reason of the fence with the revision of the backup.
 	_, number, _ := strings.Cut(h.row.Reason, ", revision ")
 	if revision, err := strconv.ParseUint(number, 10, 64); err == nil {
-		h.StartedData = revision
+		h.StartedData, h.Report.Revision = revision, revision
 	}
 	own.Revision = h.StartedData
 	if earlier := entryOf(h.saved.GetRecovered(), own.GetIncarnation()); earlier != nil {

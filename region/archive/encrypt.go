@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -56,14 +57,49 @@ func Decrypt(file io.ReadCloser, keys []age.Identity) (content io.ReadCloser, er
 		return nil, err
 	case string(front) != ageMagic:
 		return faultReader{in, file, func(err error) error { return err }}, nil
-	case len(keys) == 0:
-		return nil, fault.New(fault.Invalid, "the backup is encrypted").WithHint("use --age-key to specify a file that contains a recipient's private key")
+	}
+	if len(keys) == 0 {
+		return nil, errNoAgeKey
 	}
 	plain, err := age.Decrypt(in, keys...)
 	if err != nil {
-		return nil, decryptFault(err)
+		return nil, headerFault(err, keys)
 	}
 	return faultReader{plain, file, decryptFault}, nil
+}
+
+// DecryptSection is Decrypt with random access.
+func DecryptSection(file *io.SectionReader, keys []age.Identity) (*io.SectionReader, error) {
+	front := make([]byte, len(ageMagic))
+	if _, err := file.ReadAt(front, 0); err != nil || string(front) != ageMagic {
+		return file, nil // the reader of the content reports the error
+	}
+	plain, size, err := age.DecryptReaderAt(file, file.Size(), keys...)
+	if err != nil {
+		return nil, headerFault(err, keys)
+	}
+	return io.NewSectionReader(readerAtFunc(func(p []byte, offset int64) (int, error) {
+		n, err := plain.ReadAt(p, offset)
+		if err != nil && !errors.Is(err, io.EOF) {
+			err = decryptFault(err)
+		}
+		return n, err
+	}), 0, size), nil
+}
+
+var errNoAgeKey = fault.New(fault.Invalid, "the backup is encrypted").
+	WithHint("use --age-key to specify a file that contains a recipient's private key")
+
+// headerFault is decryptFault for the start of a file.
+func headerFault(err error, keys []age.Identity) error {
+	isAgeKey := func(key age.Identity) bool {
+		_, ofRegion := key.(*regionIdentity)
+		return !ofRegion
+	}
+	if _, other := errors.AsType[*age.NoIdentityMatchError](err); other && !slices.ContainsFunc(keys, isAgeKey) {
+		return errNoAgeKey
+	}
+	return decryptFault(err)
 }
 
 func decryptFault(err error) error {

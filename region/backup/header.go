@@ -126,6 +126,13 @@ func ReadHeader(r io.Reader) (Header, error) {
 	return h, err
 }
 
+// PeekHeader reads the header of a backup, and returns a reader of the whole backup.
+func PeekHeader(r io.Reader) (Header, io.Reader, error) {
+	var start bytes.Buffer
+	h, err := ReadHeader(io.TeeReader(r, &start))
+	return h, io.MultiReader(&start, r), err
+}
+
 // ID gives the id of the region.
 func (h *Header) ID() (id [16]byte, err error) {
 	raw, err := hex.DecodeString(h.RegionID)

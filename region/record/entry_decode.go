@@ -91,7 +91,7 @@ func (d *opDecoder) body(c *cursor, op *Op) error {
 		return d.txn(c, op)
 	case OpSetQuota:
 		op.SetQuota = c.setQuota()
-	case OpGrant, OpRevoke, OpRenew, OpCompactKeys, OpAdvance:
+	case OpGrant, OpRevoke, OpRenew, OpCompactKeys, OpAdvance, OpRestored:
 		c.keyspaceOp(op)
 	default:
 		ok, err := c.feedOp(op)

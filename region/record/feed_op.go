@@ -280,7 +280,9 @@ func (op *Op) Carries() bool { return op.Type == OpImport || op.Type == OpReplac
 
 // Alone reports whether the operation must be alone in its entry. It may create any number of revisions in any shard,
 // but a dedupe window records only whether an operation increased the revision by one.
-func (op *Op) Alone() bool { return op.Carries() || op.Type == OpBackfill || op.Type == OpAdvance }
+func (op *Op) Alone() bool {
+	return op.Carries() || op.Type == OpBackfill || op.Type == OpAdvance || op.Type == OpRestored
+}
 
 // FeedBytes returns an upper estimate of the encoded size of a federation operation's variable parts, in bytes.
 func (op *Op) FeedBytes() int {

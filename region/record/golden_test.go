@@ -266,6 +266,8 @@ func TestGolden_Entries(t *testing.T) {
 	for _, o := range keyspaceOps() {
 		lines = append(lines, of(6, o.name, o.op))
 	}
+	restored := record.Op{Type: record.OpRestored, Advance: &record.Advance{Revision: 1 << 40, Writer: goldenWriter}}
+	lines = append(lines, of(9, "restored", restored))
 	checkGolden(t, "entries.golden", lines)
 }
 

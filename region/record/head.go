@@ -23,6 +23,8 @@ type Head struct {
 	Clock         Clock
 	Alarms        uint64 // bit k: alarm k is raised by some replica
 	Proposers     []Proposer
+	// Restored is the revision of the last OpRestored, or 0.
+	Restored uint64
 }
 
 // Clock is the state clock: time that advances only by ticks of the leader that owns it.
@@ -61,6 +63,9 @@ func AppendHead(dst []byte, h *Head) []byte {
 	for _, p := range h.Proposers {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, p.Replica), p.Boot)
 	}
+	if h.Restored != 0 {
+		dst = binary.AppendUvarint(dst, h.Restored)
+	}
 	return dst
 }
 
@@ -83,6 +88,10 @@ func DecodeHead(b []byte) (h Head, err error) {
 	}
 	for i := range h.Proposers {
 		h.Proposers[i] = Proposer{Replica: c.uint64(), Boot: c.uint64()}
+	}
+	if h.Level >= LevelSafeDefaults && !c.bad && !c.end() {
+		h.Restored = c.uint64()
+		c.bad = c.bad || h.Restored == 0
 	}
 	return h, c.endOf("head", len(b))
 }

@@ -59,7 +59,9 @@ type Advance struct {
 
 // Keyspace reports whether the operation concerns leases or the history of keys. Its result has the data
 // revision.
-func (op *Op) Keyspace() bool { return op.Type >= OpGrant && op.Type <= OpAdvance }
+func (op *Op) Keyspace() bool {
+	return op.Type >= OpGrant && op.Type <= OpAdvance || op.Type == OpRestored
+}
 
 // KeyspaceBytes returns an upper estimate of the encoded size of such an operation's body.
 func (op *Op) KeyspaceBytes() int {
@@ -128,7 +130,7 @@ func appendKeyspaceOp(dst []byte, op *Op) ([]byte, bool) {
 	case op.Type == OpCompactKeys && op.CompactKeys != nil:
 		b := op.CompactKeys
 		return appendNumbers(dst, []uint64{uint64(b.Tenant), uint64(b.Namespace), b.Revision}), true
-	case op.Type == OpAdvance && op.Advance != nil:
+	case (op.Type == OpAdvance || op.Type == OpRestored) && op.Advance != nil:
 		return appendWriter(binary.AppendUvarint(dst, op.Advance.Revision), &op.Advance.Writer), true
 	default:
 		return dst, false

@@ -54,6 +54,10 @@ const (
 	OpHold OpType = 33
 	// OpTransfer is a transaction that copies records from another store to a held namespace. It requires LevelSurvival.
 	OpTransfer OpType = 34
+
+	// OpRestored is OpAdvance for both shards of a restored region. It also makes the next version of each older key and config
+	// entry skip to that revision. It requires LevelSafeDefaults.
+	OpRestored OpType = 35
 )
 
 // Op is one operation of a log entry. Only the field for its Type is set.

@@ -14,6 +14,8 @@ const LevelRaise = 5
 // Level returns the lowest feature level that a replica needs to apply the operation.
 func (op *Op) Level() uint32 {
 	switch t := op.Type; {
+	case t == OpRestored:
+		return LevelSafeDefaults
 	case t == OpHold || t == OpTransfer:
 		return LevelSurvival
 	case op.Txn != nil:

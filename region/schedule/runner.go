@@ -18,6 +18,7 @@ import (
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/store"
+	"supercluster/secrets/keyring"
 )
 
 const (
@@ -54,6 +55,8 @@ type Config struct {
 	// Group returns this node's replica of the group, or why it has none. Both are nil if there is nothing to back up, and so
 	// may be the function.
 	Group func() (Store, error)
+	// Keys returns those that encrypt the backups of the region or of the group, if it has any. It may be nil.
+	Keys func(ctx context.Context, group bool) ([]keyring.BackupKey, error)
 	// RegionID distinguishes this region's backups of the group from those of other regions.
 	RegionID [16]byte
 	// Paused pauses all schedules on this node.

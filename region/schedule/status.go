@@ -174,6 +174,10 @@ func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
 	if p.warning != "" {
 		out.Warnings = []string{p.warning}
 	}
+	if p.keyless {
+		out.Warnings = append(out.Warnings, "the backups are not encrypted, because the region has neither secrets.key nor a KMS: "+
+			"configure one, or set `recipients` or `plaintext: true` in the schedule")
+	}
 	for _, problem := range p.problems {
 		if problem != "" && !slices.Contains(out.Problems, problem) {
 			out.Problems = append(out.Problems, problem)

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -14,18 +15,35 @@ import (
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 	"supercluster/region/record"
+	"supercluster/secrets/keyring"
 )
 
-// chainPrefix begins the names of chains for the schedule's recipients. Other recipients need a new chain, since they cannot read the old full backup.
-func (w *worker) chainPrefix() string {
-	sum := sha256.Sum256([]byte(strings.Join(w.schedule.GetRecipients(), " ")))
+// encryption returns that of a file with a feature level. The API rejects a schedule that has nothing to encrypt with, but one that
+// is already stored must not stop, so it writes plaintext.
+func (w *worker) encryption(ctx context.Context, level uint32) (archive.Encryption, error) {
+	protection := archive.Protection{Recipients: w.schedule.GetRecipients(), Plaintext: w.schedule.GetPlaintext()}
+	if w.cfg.Keys != nil {
+		protection.Keys = func(ctx context.Context) ([]keyring.BackupKey, error) { return w.cfg.Keys(ctx, w.ofGroup) }
+	}
+	e, err := protection.For(ctx, level)
+	keyless := errors.Is(err, archive.ErrNoKey)
+	w.update(func(p *progress) { p.keyless = keyless })
+	if keyless {
+		return archive.Encryption{}, nil
+	}
+	return e, err
+}
+
+// chainPrefix begins the names of the chains with an encryption. Other keys need a new chain, since they cannot read the old full backup.
+func chainPrefix(e archive.Encryption) string {
+	sum := sha256.Sum256([]byte(e.ID))
 	return hex.EncodeToString(sum[:4])
 }
 
-func (w *worker) newChain() string {
+func newChain(e archive.Encryption) string {
 	var id [4]byte
 	rand.Read(id[:])
-	return w.chainPrefix() + hex.EncodeToString(id[:])
+	return chainPrefix(e) + hex.EncodeToString(id[:])
 }
 
 // header describes the state once this node has every acknowledged write.
@@ -44,12 +62,16 @@ func (w *worker) file(h *backup.Header, chain string, last record.LogPoint) arch
 	}
 }
 
-// list returns the files of this schedule of a region. Others may share the archive.
-func (w *worker) list(ctx context.Context, a *archive.Archive, regionID string) ([]archive.File, error) {
-	all, err := a.List(ctx)
-	return slices.DeleteFunc(all, func(f archive.File) bool {
-		return !strings.HasPrefix(regionID, f.RegionID) || f.Schedule != w.name()
-	}), err
+// list returns the files and the positions of this schedule of a region. Others may share the archive.
+func (w *worker) list(ctx context.Context, a *archive.Archive, regionID string) (_ []archive.File, positions []archive.Position, _ error) {
+	foreign := func(f archive.File) bool { return !strings.HasPrefix(regionID, f.RegionID) || f.Schedule != w.name() }
+	all, other, err := a.Contents(ctx)
+	for _, e := range other {
+		if p, ok := e.Position(); ok && !foreign(archive.File(p)) {
+			positions = append(positions, p)
+		}
+	}
+	return slices.DeleteFunc(all, foreign), positions, err
 }
 
 // resume finds where the leader before stopped.
@@ -58,10 +80,15 @@ func (w *worker) resume(ctx context.Context, a *archive.Archive) error {
 	if err != nil {
 		return err
 	}
-	files, err := w.list(ctx, a, h.RegionID)
+	files, positions, err := w.list(ctx, a, h.RegionID)
 	if err != nil {
 		return err
 	}
+	encryption, err := w.encryption(ctx, h.FeatureLevel)
+	if err != nil {
+		return err
+	}
+	w.positions = positions
 	span, err := archive.Plan(files, backup.Moment{})
 	if err != nil {
 		return nil // nothing to continue
@@ -74,11 +101,12 @@ func (w *worker) resume(ctx context.Context, a *archive.Archive) error {
 		// A backup that is ahead of the state is of a history that a restore has left.
 		continues = span.End().Last.Index <= h.AppliedIndex && span.End().Revision <= h.Revision
 	}
+	continues = continues && strings.HasPrefix(end.Chain, chainPrefix(encryption)) && span.Reaches(archive.Missing(positions, files)) == nil
 	w.update(func(p *progress) {
 		if span.End().Last.Index == h.AppliedIndex {
 			p.system = h.SystemRevision
 		}
-		p.full, p.end, p.covered, p.chained = full, end, span.Until, continues && strings.HasPrefix(end.Chain, w.chainPrefix())
+		p.full, p.end, p.covered, p.chained = full, end, span.Until, continues
 	})
 	w.made(full, 0)
 	return nil
@@ -107,12 +135,20 @@ func (w *worker) addFull(ctx context.Context, a *archive.Archive) error {
 		return ctx.Err()
 	}
 	began, before := time.Now(), w.now()
+	head, err := w.header(ctx)
+	if err != nil {
+		return err
+	}
+	encryption, err := w.encryption(ctx, head.FeatureLevel)
+	if err != nil {
+		return err
+	}
 	chain := before.end.Chain
-	if !before.chained || w.schedule.GetChangesEvery().AsDuration() == 0 {
-		chain = w.newChain()
+	if !before.chained || w.schedule.GetChangesEvery().AsDuration() == 0 || !strings.HasPrefix(chain, chainPrefix(encryption)) {
+		chain = newChain(encryption)
 	}
 	var system uint64
-	f, err := w.put(ctx, a, func(out io.Writer) (f archive.File, err error) {
+	f, err := w.put(ctx, a, encryption, func(out io.Writer) (f archive.File, err error) {
 		err = w.store.PinBackup(ctx, func(h *backup.Header, write func(io.Writer) error) error {
 			h.Version, h.Time, system = w.cfg.Version, time.Now().UTC(), h.SystemRevision
 			f = w.file(h, chain, w.store.Tail().Point(h.AppliedIndex))
@@ -133,12 +169,40 @@ func (w *worker) addFull(ctx context.Context, a *archive.Archive) error {
 	return nil
 }
 
-func (w *worker) put(ctx context.Context, a *archive.Archive, write func(io.Writer) (archive.File, error)) (archive.File, error) {
-	recipients, err := archive.Recipients(w.schedule.GetRecipients())
+// put stores a file, and then its position.
+func (w *worker) put(
+	ctx context.Context, a *archive.Archive, e archive.Encryption, write func(io.Writer) (archive.File, error),
+) (archive.File, error) {
+	f, err := a.Put(ctx, e.Recipients, write)
 	if err != nil {
-		return archive.File{}, err
+		return f, err
 	}
-	return a.Put(ctx, recipients, write)
+	return f, w.movePosition(ctx, a, f)
+}
+
+// movePosition replaces the stored position with that of a file, unless a concurrent task has stored a later one.
+func (w *worker) movePosition(ctx context.Context, a *archive.Archive, f archive.File) error {
+	w.moving.Lock()
+	defer w.moving.Unlock()
+	if slices.ContainsFunc(w.positions, func(p archive.Position) bool {
+		if p.Chain == f.Chain {
+			return p.Last.Index >= f.Last.Index
+		}
+		return !f.Full() && p.Time.After(f.Time)
+	}) {
+		return nil
+	}
+	if err := a.PutPosition(ctx, archive.Position(f)); err != nil {
+		return err
+	}
+	// An earlier position does no harm, so one that cannot be removed is left to the next leader.
+	for _, p := range w.positions {
+		if err := a.RemovePosition(ctx, p); err != nil {
+			w.log.Debug("cannot remove the previous position of the schedule", "error", err)
+		}
+	}
+	w.positions = []archive.Position{archive.Position(f)}
+	return nil
 }
 
 // addChanges stores the entries after the end of the chain, if there are any.
@@ -154,9 +218,18 @@ func (w *worker) addChanges(ctx context.Context, a *archive.Archive) error {
 		return nil
 	}
 	if entries = slices.DeleteFunc(entries, func(e record.Applied) bool { return e.Index > h.AppliedIndex }); len(entries) > 0 {
+		encryption, err := w.encryption(ctx, h.FeatureLevel)
+		if err != nil {
+			return err
+		}
+		if !strings.HasPrefix(end.Chain, chainPrefix(encryption)) {
+			w.breakChain(end.Chain, "the key that encrypts the backups has changed")
+			return nil
+		}
 		h.Version, h.Time, h.After = w.cfg.Version, began, end.Last.Index
 		next := w.file(&h, end.Chain, entries[len(entries)-1].Point())
-		if end, err = w.put(ctx, a, func(out io.Writer) (archive.File, error) { return next, backup.WriteChanges(out, &h, entries) }); err != nil {
+		write := func(out io.Writer) (archive.File, error) { return next, backup.WriteChanges(out, &h, entries) }
+		if end, err = w.put(ctx, a, encryption, write); err != nil {
 			return err
 		}
 	}
@@ -177,7 +250,7 @@ func (w *worker) breakChain(chain, why string) {
 // audit checks that the archive still has what restores the newest state, and that the other nodes see it. Then it removes what has expired.
 func (w *worker) audit(ctx context.Context, a *archive.Archive) error {
 	p := w.now()
-	files, err := w.list(ctx, a, p.full.RegionID)
+	files, _, err := w.list(ctx, a, p.full.RegionID)
 	if err != nil {
 		return err
 	}

@@ -44,6 +44,10 @@ type worker struct {
 
 	guard    sync.Mutex
 	progress progress
+
+	// positions are those in the archive. moving guards them once the tasks have started.
+	moving    sync.Mutex
+	positions []archive.Position
 }
 
 // progress is what a schedule has in its archive.
@@ -63,6 +67,8 @@ type progress struct {
 	problems [tasks]string
 	// warning is the last one of the archive.
 	warning string
+	// keyless is set if the backups are plaintext only because there is no key.
+	keyless bool
 }
 
 // name is the schedule in the names of files. Several regions can back up one group to one location, each with its own chains.

@@ -13,7 +13,20 @@ import (
 // each channel, the records that nodes write about themselves when they start, the history id, and the history of
 // the system shard, which mentions them.
 func Content(r Reader) (sum [32]byte, err error) {
+	return ContentBefore(r, record.Restore{})
+}
+
+// ContentBefore is Content, but disregards the raise of the revision after a restore for as long as that is the latest commit.
+func ContentBefore(r Reader, restore record.Restore) (sum [32]byte, err error) {
+	at, err := PositionsOf(r)
+	if err != nil {
+		return sum, err
+	}
 	h := NewContentHasher()
+	if restore.Time != 0 && at.Data == restore.Raised {
+		h.skipped = restore.Raised - restore.Backup
+		h.leave(record.AppendTransactionKey(nil, record.ShardData, at.Data), record.AppendTransactionKey(nil, record.ShardData, at.Data+1))
+	}
 	err = scan(r, nil, replicated(), h.Add)
 	return h.Sum(), err
 }
@@ -27,6 +40,8 @@ func HistoryKey() record.Key {
 type ContentHasher struct {
 	rows   *Hasher
 	masked []byte
+	// skipped is subtracted from the data revision.
+	skipped uint64
 	// left are the key ranges [from, to) that are left out
 	left [][2][]byte
 }
@@ -65,7 +80,7 @@ func (c *ContentHasher) Add(key, value []byte) error {
 			return err
 		}
 		c.masked = record.AppendHead(c.masked[:0], &record.Head{
-			Positions: record.Positions{Data: head.Positions.Data}, Compacted: record.Positions{Data: head.Compacted.Data},
+			Positions: record.Positions{Data: head.Positions.Data - c.skipped}, Compacted: record.Positions{Data: head.Compacted.Data},
 			NextTenant: head.NextTenant, NextNamespace: head.NextNamespace,
 		})
 		value = c.masked

@@ -16,6 +16,8 @@ func (m *machine) dispatchKeyspace(op *record.Op, r *record.Result) (bool, error
 		return true, m.compactKeys(op, r)
 	case op.Type == record.OpAdvance && op.Advance != nil:
 		return true, m.advance(op, r)
+	case op.Type == record.OpRestored && op.Advance != nil:
+		return true, m.restored(op, r)
 	default:
 		return false, nil
 	}
@@ -201,6 +203,7 @@ func (m *machine) planDetach(l *record.Lease) error {
 			return err
 		}
 		kept.Lease, kept.Attributes.Session, kept.Version = 0, "", kept.Version+1
+		m.skipLostVersions(before, &kept)
 		m.addChange(change{before: before, record: kept})
 	}
 	return nil

@@ -25,6 +25,7 @@ func (s *Restore) Row(key, value []byte) ([]byte, bool, error) {
 		head, err := record.DecodeHead(value)
 		head.AppliedIndex, head.Alarms = s.AppliedIndex, 0
 		head.Clock = record.Clock{Now: head.Clock.Now}
+		head.Positions.System += SystemGap(head.Level)
 		return record.AppendHead(nil, &head), true, err
 	case bytes.Equal(key, record.FederationKey()):
 		f, err := record.DecodeFederation(value)
@@ -54,4 +55,36 @@ func MaxReplica(r Reader) (uint64, error) {
 		highest = max(highest, a.Replica)
 	}
 	return highest, nil
+}
+
+// SystemGap returns what a restore adds to the system revision of a backup with a feature level. OpRestored requires a newer level
+// than an old backup has, and the region may stay at that level for a long time.
+func SystemGap(level uint32) uint64 {
+	if level < record.LevelSafeDefaults {
+		return record.RestoreGap
+	}
+	return 0
+}
+
+// restored applies OpRestored. Every member proposes it, and only the first has an effect.
+func (m *machine) restored(op *record.Op, r *record.Result) error {
+	a := op.Advance
+	if err := m.advance(op, r); err != nil || r.Status != record.StatusOK || a.Revision <= m.head.Positions.System {
+		return err
+	}
+	m.head.Restored = a.Revision
+	m.beginPlan(record.ShardSystem, a.Writer, record.Trace{}, "")
+	m.plan.revision = a.Revision
+	return m.writePlan()
+}
+
+// skipLostVersions raises the version of a record that changes for the first time since a restore, because a transaction can compare
+// it with one that the restore has lost.
+func (m *machine) skipLostVersions(before version, next *record.Record) {
+	if before.revision >= m.head.Restored || !before.live() || next.CreateRevision != before.head.CreateRevision {
+		return
+	}
+	if kind := next.Key.Kind; kind == record.KindKV || kind == record.KindConfig {
+		next.Version = max(next.Version, m.head.Restored)
+	}
 }

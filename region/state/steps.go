@@ -167,6 +167,7 @@ func (m *machine) planSteps(list []record.TxnOp, r *record.Result) (bool, error)
 			return false, err
 		}
 		if next := s.changed[k]; next != nil {
+			m.skipLostVersions(before, next)
 			m.addChange(change{before: before, record: *next})
 		} else if before.live() {
 			m.addDelete(k, before)

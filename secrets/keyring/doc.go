@@ -14,7 +14,7 @@
 //
 //	I1 the newest master key decrypts, directly or through the previous one, every record of the ring
 //	I2 a transaction that writes a key fails if the master record has changed since it was read
-//	I3 a request calls the KMS only if the master record has changed or does not exist yet
+//	I3 a request for a secret calls the KMS only if the master record has changed or does not exist yet
 //	I4 no error, status or log entry shows a key
 //
 // A Ring is safe for concurrent use.

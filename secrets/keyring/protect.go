@@ -41,11 +41,7 @@ func (r *Ring) Protect(ctx context.Context, plain []byte) (*pb.StoredKey, error)
 
 // Recover decrypts a result of Protect.
 func (r *Ring) Recover(ctx context.Context, stored *pb.StoredKey) ([]byte, error) {
-	plain, err := r.keys.Load().unwrap(ctx, stored)
-	if err != nil {
-		return nil, err
-	}
-	return plain.key.bytes, nil
+	return r.keys.Load().Recover(ctx, stored)
 }
 
 // IsFile reports whether a result of Protector names a key file.

@@ -55,7 +55,11 @@ func (d *Draft) Add(value *pb.SecretValue) (*pb.SecretVersion, error) {
 		return nil, err
 	}
 	status := d.Secret.GetStatus()
-	status.Version++
+	number, err := d.nextVersion()
+	if err != nil {
+		return nil, err
+	}
+	status.Version = number
 	v := &pb.SecretVersion{
 		Version: status.GetVersion(), State: secretspec.Active, Created: timestamppb.New(d.Now), Author: d.writer.Actor, Message: d.writer.Message,
 	}
@@ -64,6 +68,20 @@ func (d *Draft) Add(value *pb.SecretValue) (*pb.SecretVersion, error) {
 	d.SetValue(v.GetVersion(), value)
 	d.prune()
 	return v, nil
+}
+
+// nextVersion returns the number of a new version, which is none that a restore may have lost.
+func (d *Draft) nextVersion() (uint64, error) {
+	restore, err := d.store.LastRestore()
+	status := d.Secret.GetStatus()
+	if err != nil || !d.Exists {
+		return status.GetVersion() + 1, err
+	}
+	created := cmp.Or(secretspec.Version(d.Secret, 0).GetCreated(), status.GetCreated()).GetSeconds()
+	if d.meta.ModifyRevision <= restore.Backup && len(d.values) == 0 {
+		created = 0 // it is from the backup, whatever the clocks say
+	}
+	return restore.NextVersion(status.GetVersion(), created), nil
 }
 
 // prune removes the oldest versions beyond the limit. Versions in their overlap period, or with a

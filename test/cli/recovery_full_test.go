@@ -31,6 +31,17 @@ func TestBackup_Locations(t *testing.T) {
 	runRecovery(t, "locations.txtar", nil, "AWS_ENDPOINT_URL="+tests3.Start(t), "AWS_ACCESS_KEY_ID="+tests3.Key, "AWS_SECRET_ACCESS_KEY="+tests3.Secret)
 }
 
+// TestBackup_Encryption follows the backups of a region through the replacement of its key and two restores.
+func TestBackup_Encryption(t *testing.T) { runRecovery(t, "encryption.txtar", nil) }
+
+func TestBackup_PreviousRelease(t *testing.T) {
+	old := os.Getenv("PREVIOUS_SUPERCLUSTER")
+	if _, err := os.Stat(old); err != nil {
+		t.Skip("SKIP: PREVIOUS_SUPERCLUSTER names no build of release 0.5.0: run `make test-full` in a clone with its whole history")
+	}
+	runRecovery(t, "previous_backups.txtar", nil, "OLD="+old)
+}
+
 // TestSecretKeys_Rekey kills nodes during rotations, moves a running region to a real KMS and back, and
 // seals the leader.
 func TestSecretKeys_Rekey(t *testing.T) {

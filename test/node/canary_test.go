@@ -35,7 +35,7 @@ func TestCanary_KeysStayInTheirFiles(t *testing.T) {
 			if c := client(t, &output, server, "", "config", "put", "a", "1"); c != 0 {
 				t.Errorf("the write ended with %d: %s", c, output.String())
 			}
-			if c := client(t, &output, server, "", "backup", "create", "--out", filepath.Join(dir, "backups")); c != 0 {
+			if c := client(t, &output, server, "", "backup", "create", "--plaintext", "--out", filepath.Join(dir, "backups")); c != 0 {
 				t.Errorf("the backup ended with %d: %s", c, output.String())
 			}
 		})

@@ -52,7 +52,7 @@ func TestEtcdWatch_AfterARestore(t *testing.T) {
 		command("config", "put", "c", "1", "-m", "the first change")
 		command("config", "put", "c", "2")
 		kept = put("kept")
-		command("backup", "create", "--out", backups)
+		command("backup", "create", "--plaintext", "--out", backups)
 		lost = put("lost")
 		running = c.Watch(ctx, "x", clientv3.WithRev(lost))
 		<-running

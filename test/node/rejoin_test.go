@@ -250,7 +250,7 @@ func TestRejoin_RestoredMemberFailsNoCondition(t *testing.T) {
 	d, all := startGroupRegions(t, 3)
 	home, backups := all[0], t.TempDir()
 	home.do("config put c old")
-	home.do("backup create --out %s", backups)
+	home.do("backup create --plaintext --out %s", backups)
 	files, _ := filepath.Glob(filepath.Join(backups, "*"))
 	home.do(enableSurvival)
 	home.do("config delete c")

@@ -50,7 +50,7 @@ func TestRestore_PowerLoss(t *testing.T) {
 	data, folder := filepath.Join(volume.Dir, "data"), t.TempDir()
 	d := newDrill(t, procs.Place{Data: func(int) string { return data }})
 	d.fill(0, 4000)
-	d.schedule("main", "changes_every: 1s, to: "+folder)
+	d.schedule("main", "plaintext: true, changes_every: 1s, to: "+folder)
 	d.fill(4000, 5000)
 	d.backedUp()
 	want := d.contentHash()

@@ -138,7 +138,9 @@ func (d *drill) restore(from ...string) (c restoreCost) {
 	server := d.region.Servers[0]
 	d.await(".", "config", "get", "app/00000000")
 	c.wall, c.cpu, c.peakMiB = time.Since(began), ended.UserTime()+ended.SystemTime()+server.CPU(), max(c.peakMiB, peakMiB(server))
-	c.revision = d.revision()
+	_, restored, _ := strings.Cut(p.Output(), " at revision ")
+	_, err := fmt.Sscan(restored, &c.revision)
+	d.check(err)
 	return c
 }
 
@@ -161,10 +163,10 @@ func measureRestores(t *testing.T, records int) map[string]restoreCost {
 	d, folder, byHand := newDrill(t, procs.Place{}), t.TempDir(), t.TempDir()
 	key, bucket := filepath.Join(t.TempDir(), "key"), fmt.Sprint("s3://backups/", records)
 	d.fill(0, records*9/10)
-	d.schedule("folder", "changes_every: 1s, to: "+folder)
+	d.schedule("folder", "plaintext: true, changes_every: 1s, to: "+folder)
 	d.schedule("bucket", fmt.Sprintf("changes_every: 1s, to: %q, recipients: [%s]", bucket, d.await(`age1\w+`, "backup", "keygen", key)))
 	d.fill(records*9/10, records)
-	file := d.await(`/\S+\.scbackup`, "backup", "create", "--out", byHand)
+	file := d.await(`/\S+\.scbackup`, "backup", "create", "--plaintext", "--out", byHand)
 	d.backedUp()
 	stored := d.revision()
 	var acknowledged []time.Time

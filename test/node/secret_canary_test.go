@@ -173,7 +173,7 @@ func TestCanary_SecretValuesStayEncrypted(t *testing.T) {
 		}
 		c.request(http.MethodGet, "http://"+r.Config.Listen.HTTP+"/metrics", "")
 		dir := filepath.Join(out, r.Config.Region)
-		c.cli(region, 0, "", "backup", "create", "--out", filepath.Join(dir, "backups"))
+		c.cli(region, 0, "", "backup", "create", "--plaintext", "--out", filepath.Join(dir, "backups"))
 		c.cli(region, 0, "", "support-bundle", "--out", filepath.Join(dir, "bundle.tar.gz"))
 		dumpBackups(t, dir)
 	}

@@ -16,7 +16,6 @@ import (
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/testreceiver"
 	"supercluster/region/record"
-	"supercluster/registry/secretspec"
 )
 
 // restoreFrom replaces the data of the region with a backup, and returns the output of the command.
@@ -27,7 +26,7 @@ func (s secretSite) restoreFrom(backup string) (output string) {
 		file := filepath.Join(s.t.TempDir(), "config.json")
 		text, err := json.Marshal(map[string]any{
 			"region": s.Config.Region, "node": s.Config.Node, "data-dir": s.Config.DataDir, "members": s.Config.Members,
-			"identity": map[string]string{"dir": s.Config.Identity.Dir},
+			"identity": map[string]string{"dir": s.Config.Identity.Dir}, "secrets": map[string]string{"key": s.Config.Secrets.Key},
 		})
 		s.must(err)
 		s.must(os.WriteFile(file, text, 0o600))
@@ -194,8 +193,8 @@ func TestSecretRegions_RotationAfterRestore(t *testing.T) {
 
 	// After a leak, the fence does not keep the old credential valid.
 	retired := func() string {
-		m := dc1.secret("db")
-		return fmt.Sprint(secretspec.Version(m, m.GetStatus().GetVersion()-1).GetRetired())
+		versions := dc1.secret("db").GetStatus().GetVersions()
+		return fmt.Sprint(versions[len(versions)-2].GetRetired())
 	}
 	dc3.restart(func() {
 		dc1.restoreFrom(backup)

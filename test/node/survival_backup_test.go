@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/testcli"
 	server "supercluster/node"
 	"supercluster/region"
 )
@@ -21,7 +22,7 @@ func (r meshRegion) groupBackup(flags string) string {
 		File  string
 		Group bool
 	}
-	out := r.do("backup create --group -o json --out %s %s", r.t.TempDir(), flags)
+	out := r.do("backup create --plaintext --group -o json --out %s %s", r.t.TempDir(), flags)
 	if err := json.Unmarshal([]byte(out), &made); err != nil || !made.Group {
 		r.t.Fatalf("%s: %v", out, err)
 	}
@@ -81,7 +82,7 @@ func TestSurvival_RestoreWithoutMajority(t *testing.T) {
 	all[0].shows("doctor", "survival-no-majority")
 	all[0].groupBackup("--level local")
 	regional := t.TempDir()
-	all[0].do("backup create --out %s", regional)
+	all[0].do("backup create --plaintext --out %s", regional)
 	wrong, _ := filepath.Glob(filepath.Join(regional, "*"))
 	if err := all[0].restoreGroup(wrong[0]); !fault.Is(err, fault.Conflict) {
 		t.Fatalf("a restore of the group from a backup of the region: %v", err)
@@ -181,7 +182,7 @@ func TestSurvival_RestoreWithItsRegion(t *testing.T) {
 
 	all[1].do("namespace create other")
 	all[1].do("namespace federate other --home dc2")
-	all[1].do("backup create --out %s", regional)
+	all[1].do("backup create --plaintext --out %s", regional)
 	files, _ := filepath.Glob(filepath.Join(regional, "*"))
 	all[1].restart(func() {
 		wipe(all[1])
@@ -192,6 +193,16 @@ func TestSurvival_RestoreWithItsRegion(t *testing.T) {
 	allServe()
 	all[1].shows("federation status", "not healed: namespace default/other is federated, but its keys")
 	all[1].omits("federation status", "not healed: namespace default/default")
+}
+
+// checkedBackups returns the output of `backup verify` with the key of this region alone, which fails.
+func (r meshRegion) checkedBackups(dir string) string {
+	var out strings.Builder
+	args := []string{"backup", "verify", dir, "-o", "json", "--secrets-key", r.Config.Secrets.Key}
+	if testcli.Run(r.t.Context(), args, strings.NewReader(""), &out, io.Discard) == 0 {
+		r.t.Error("verify succeeds although it cannot read a backup")
+	}
+	return out.String()
 }
 
 func TestSurvival_ScheduledBackups(t *testing.T) {
@@ -207,12 +218,20 @@ func TestSurvival_ScheduledBackups(t *testing.T) {
 		r.putKey("k", r.Config.Region)
 		r.do("backup status --wait 30s")
 	}
-	for _, pattern := range []string{"group-*.scbackup", "dc*.scbackup"} {
+	for _, pattern := range []string{"group-*.scbackup.age", "dc*.scbackup.age"} {
 		if files, _ := filepath.Glob(filepath.Join(to, pattern)); len(files) != 2 {
 			t.Errorf("%s: %v", pattern, files)
 		}
 	}
-	if out := all[0].do("backup verify %s -o json", to); strings.Count(out, `"group": true`) != 2 {
+	// The key of one member opens the group's backups of all, but not the backups of another region.
+	for _, r := range all[:2] {
+		out := r.checkedBackups(to)
+		if strings.Count(out, `"state": "verified"`) != 3 || strings.Count(out, `"state": "not readable"`) != 1 {
+			t.Errorf("verify with the key of %s: %s", r.Config.Region, out)
+		}
+	}
+	out := all[0].do("backup verify %s -o json --secrets-key %s --secrets-key %s", to, all[0].Config.Secrets.Key, all[1].Config.Secrets.Key)
+	if strings.Count(out, `"group": true`) != 2 {
 		t.Errorf("verify: %s", out)
 	}
 	all[0].shows("doctor", "survives the loss of any one region (voters: 1 in dc1, 1 in dc2, 1 in dc3)")

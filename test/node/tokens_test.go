@@ -148,7 +148,7 @@ func TestTokens_FromInitToRestore(t *testing.T) {
 		n.wantTokenRequired(t, first)
 		second = n.newAdministrator(t, "revoked token admin (accessor "+rbac.Accessor(first)+")", "reset", "--data-dir", data)
 		n.http(t, 401, "GET", "/api/v1/status", "", "Authorization: Bearer "+first)
-		n.command(t, 0, "", "--token", second, "backup", "create", "--out", filepath.Join(n.dir, "backups"))
+		n.command(t, 0, "", "--token", second, "backup", "create", "--plaintext", "--out", filepath.Join(n.dir, "backups"))
 		entries := n.command(t, 0, "", "--token", second, "audit", "list", "--actor", "admin-socket", "-o", "json")
 		if !strings.Contains(entries, "AdminSocket/Init") || !strings.Contains(entries, "AdminSocket/Reset") {
 			t.Errorf("the audit log lacks the init or the reset: %s", entries)

@@ -237,7 +237,14 @@ func TestVaultEngines_Restore(t *testing.T) {
 		e.want(t, "PUT transit/decrypt/a", ciphertext, 200, plainCanary)
 		e.want(t, "PUT transit/decrypt/a", lost, 400, "a restore loses")
 		e.ok(t, "PUT transit/keys/a/rotate", "")
-		e.want(t, "PUT transit/decrypt/a", lost, 400, "a restore has lost")
+		e.want(t, "PUT transit/decrypt/a", lost, 400, "restored without version 2")
+		rotated := e.ok(t, "PUT transit/encrypt/a", plainCanary).text("ciphertext")
+		if !regexp.MustCompile(`^vault:v\d{4,10}:`).MatchString(rotated) {
+			t.Errorf("the version of %s does not skip those that the restore has lost", rotated)
+		}
+		e.ok(t, "PUT transit/keys/a/rotate", "")
+		e.want(t, "PUT transit/decrypt/a", cipherBody(rotated), 200, plainCanary)
+		e.want(t, "PUT transit/decrypt/a", ciphertext, 200, plainCanary)
 		revoked.want(t, "GET auth/token/lookup-self", "", 200, "")
 		for _, found := range regexp.MustCompile(`revoked the (?:token|secret ID) (\w+)`).FindAllStringSubmatch(audited, -1) {
 			shell(strings.NewReplacer("ACCESSOR", found[1], "TENANT", "default").Replace(revoke))

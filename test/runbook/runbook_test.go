@@ -55,7 +55,7 @@ ap$ supercluster config put team/size old
 eu$ supercluster route put us-open --host shop.example --prefix /open --service web
 ap$ supercluster route put us-protected --host shop.example --prefix /protected --service web`)
 	r.await("eu", "get route us-protected", "")
-	r.sh("eu", `supercluster backup create --out before-the-policy
+	r.sh("eu", `supercluster backup create --plaintext --out before-the-policy
 echo '{kind: access, name: staff, target: {kind: route, name: us-protected}, allow: [{clients: [192.0.2.0/24]}]}' | supercluster apply -f -
 supercluster secret put db/main password=first --regions us`)
 	r.converge(regions...)

@@ -100,7 +100,7 @@ test("backups show their schedules and problems, and a reader can change nothing
   await expect(page.getByText("No backups are scheduled")).toBeVisible();
 
   await dev.sh((await page.getByTestId("command").textContent())!);
-  expect(await dev.sh("find backups -type f -name '*.scbackup'")).not.toBe("");
+  expect(await dev.sh("find backups -type f -name '*.scbackup.age'")).not.toBe("");
   expect(await dev.sh("find . -type d -name '*.scbackup'")).toBe("");
 });
 

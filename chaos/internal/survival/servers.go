@@ -86,7 +86,7 @@ func (s *strike) pauseRegion(ctx context.Context) (err error) {
 // restoreRegion restores a region from an outdated backup. With `keep`, its servers still have their replicas of the group.
 func (s *strike) restoreRegion(ctx context.Context) error {
 	out := filepath.Join(s.fleet.Group.Dir, fmt.Sprintf("backup-%d", s.struck))
-	if err := s.command(ctx, s.hit, "backup", "create", "--out", out); err != nil {
+	if err := s.command(ctx, s.hit, "backup", "create", "--plaintext", "--out", out); err != nil {
 		return err
 	}
 	files, err := filepath.Glob(filepath.Join(out, "*.scbackup"))

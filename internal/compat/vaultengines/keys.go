@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"maps"
 	"strings"
 	"time"
 
@@ -29,18 +30,42 @@ type Key struct {
 	// Derived keys encrypt with a key that is derived from the context of each request.
 	Derived bool `json:"derived,omitempty"`
 	// Created has the Unix time of each version, starting with version 1. It is 0 for one that a restored key lacks.
-	Created       []int64 `json:"created"`
-	MinDecryption int     `json:"min_decryption"`
-	MinEncryption int     `json:"min_encryption,omitempty"`
-	Deletable     bool    `json:"deletable,omitempty"`
+	Created []int64 `json:"created"`
+	// Later has the times of the versions that follow the gap which a restore of the region leaves, by their numbers.
+	Later         map[int]int64 `json:"later,omitempty"`
+	MinDecryption int           `json:"min_decryption"`
+	MinEncryption int           `json:"min_encryption,omitempty"`
+	Deletable     bool          `json:"deletable,omitempty"`
 }
 
 // Latest returns the newest version.
-func (k *Key) Latest() int { return len(k.Created) }
+func (k *Key) Latest() int {
+	latest := len(k.Created)
+	for version := range k.Later {
+		latest = max(latest, version)
+	}
+	return latest
+}
 
 // Has reports whether a version exists.
-func (k *Key) Has(version int) bool {
-	return version >= 1 && version <= k.Latest() && k.Created[version-1] != 0
+func (k *Key) Has(version int) bool { return k.createdAt(version) != 0 }
+
+func (k *Key) createdAt(version int) int64 {
+	if version >= 1 && version <= len(k.Created) {
+		return k.Created[version-1]
+	}
+	return k.Later[version]
+}
+
+// Versions returns the Unix time of each version that can decrypt, by its number.
+func (k *Key) Versions() map[int]int64 {
+	all := map[int]int64{}
+	maps.Copy(all, k.Later)
+	for i, created := range k.Created {
+		all[i+1] = created
+	}
+	maps.DeleteFunc(all, func(version int, created int64) bool { return created == 0 || version < k.MinDecryption })
+	return all
 }
 
 func materialPrefix(m *Mount) string { return "/engine/" + m.ID + "/" }
@@ -86,13 +111,28 @@ func (s *Space) CreateKey(ctx context.Context, m *Mount, name, keyType string, d
 }
 
 func (s *Space) addVersion(ctx context.Context, t *txn, m *Mount, k *Key) error {
-	if k.Latest() >= maxKeyVersions {
+	if len(k.Created)+len(k.Later) >= maxKeyVersions {
 		return fault.New(fault.Invalid, "the key has %d versions, which is the limit", maxKeyVersions)
 	}
-	k.Created = append(k.Created, time.Now().Unix())
+	restore, err := s.engines.store.LastRestore()
+	if err != nil {
+		return err
+	}
+	version := 1
+	if latest := k.Latest(); latest > 0 {
+		version = int(restore.NextVersion(uint64(latest), k.createdAt(latest)))
+	}
+	if version == len(k.Created)+1 {
+		k.Created = append(k.Created, time.Now().Unix())
+	} else {
+		if k.Later == nil {
+			k.Later = map[int]int64{}
+		}
+		k.Later[version], t.Needs = time.Now().Unix(), record.LevelSafeDefaults
+	}
 	material := make([]byte, keySizes[k.Type])
 	_, _ = rand.Read(material) // crypto/rand does not fail
-	return s.putMaterial(ctx, t, m, k, k.Latest(), material)
+	return s.putMaterial(ctx, t, m, k, version, material)
 }
 
 func (s *Space) putMaterial(ctx context.Context, t *txn, m *Mount, k *Key, version int, material []byte) error {
@@ -165,7 +205,8 @@ func (s *Space) Cipher(m *Mount, k *Key) (*Cipher, error) {
 
 func (s *Space) loadMaterial(ctx context.Context, m *Mount, k *Key, version int) ([]byte, error) {
 	if !k.Has(version) {
-		return nil, fault.New(fault.Invalid, "the key was restored without version %d", version)
+		return nil, fault.New(fault.Invalid, "the key was restored without version %d", version).
+			WithHint("a restore loses the versions of a key that are newer than the backup")
 	}
 	rec, found, _, err := s.region().Get(ctx, registry.SecretValueKey(s.material(m, k), uint64(version)), 0, record.LevelLocal)
 	if err != nil || !found { // it has been deleted since it was read

@@ -47,7 +47,7 @@ func (s *Space) RestoreKey(ctx context.Context, m *Mount, name string, from Key,
 			}
 			more = len(missing) > restoreBatch
 			for _, version := range missing[:min(len(missing), restoreBatch)] {
-				k.Created = append(k.Created, make([]int64, max(0, version-k.Latest()))...)
+				k.Created = append(k.Created, make([]int64, max(0, version-len(k.Created)))...)
 				k.Created[version-1] = max(versions[version].Created, 1)
 				if err := s.putMaterial(ctx, t, m, k, version, versions[version].Material); err != nil {
 					return err

@@ -102,7 +102,8 @@ func (s *supervisor) saveForRecovery(ctx context.Context, id *identity) error {
 	partial := s.volume.recoveryFile() + ".partial"
 	file, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err == nil {
-		err = s.cli(ctx, "", file, "backup", "create", "--level", "local", "--data-dir", s.volume.dir(), "--out", "-")
+		// The file stays on the volume that has the same data unencrypted, and a recovery must not depend on a KMS.
+		err = s.cli(ctx, "", file, "backup", "create", "--level", "local", "--plaintext", "--data-dir", s.volume.dir(), "--out", "-")
 		err = errors.Join(err, file.Sync(), file.Close())
 	}
 	if err == nil {

@@ -28,8 +28,6 @@ const (
 	stagingDir = "restoring"
 	// raisedName is the setting with the number of the last history whose revision has been raised.
 	raisedName = "survival-raised"
-	// restoreGap is the least amount by which a restore raises the revision.
-	restoreGap = 1_000_000_000
 )
 
 // Restore makes a server the only founder of a new history of its group. dir is Config.Dir, and host the ID of the
@@ -130,25 +128,23 @@ func (r *replica) awaitRaised(ctx context.Context) {
 	}
 }
 
-// raise keeps fencing tokens increasing, and ends the watches of the lost history as compacted. The new revision is at least
-// the time of the restore in microseconds, so it also passes those of an earlier restore of the same backup.
+// raise ends the watches of the lost history as compacted, up to the revision to which the store has raised its own.
 func (r *replica) raise(ctx context.Context) error {
 	all, err := r.fresh(ctx)
-	api := r.api.Load()
-	if err != nil || api == nil || r.raised() {
-		return err
-	}
-	if err := api.Keys().CheckRecoveryBegun(); err != nil {
+	if err != nil || r.api.Load() == nil || r.raised() {
 		return err
 	}
 	if err := r.keepMembers(ctx); err != nil {
 		return err
 	}
-	revision := min(max(r.store.Freshness().Positions.Data+restoreGap, uint64(r.history/1000)), record.MaxRevision)
-	ops := []record.Op{{Type: record.OpAdvance, Advance: &record.Advance{Revision: revision, Writer: writer("restore")}}}
+	restore, err := r.store.LastRestore()
+	if err != nil {
+		return err
+	}
+	var ops []record.Op
 	for ns := range all.namespaces {
 		if tenant, namespace, exists := r.views.View().NamespaceIDs(ns.Tenant, ns.Namespace); exists {
-			compact := &record.CompactKeys{Tenant: tenant, Namespace: namespace, Revision: revision}
+			compact := &record.CompactKeys{Tenant: tenant, Namespace: namespace, Revision: restore.Raised}
 			ops = append(ops, record.Op{Type: record.OpCompactKeys, CompactKeys: compact})
 		}
 	}

@@ -52,9 +52,9 @@ type BackupSchedule struct {
 	// Default: `7`.
 	// Limit: 1 to 1,000.
 	Keep uint32 `protobuf:"varint,5,opt,name=keep,proto3" json:"keep,omitempty"`
-	// Public keys in age format (`age1...`). If set, backups are encrypted, and any of the
-	// corresponding private keys can decrypt them.
-	// Default: no encryption.
+	// Public keys in age format (`age1...`). If set, only the corresponding private keys can
+	// decrypt the backups.
+	// Default: backups are encrypted for the `secrets.key` or KMS key of the region.
 	// Limit: at most 32 entries.
 	Recipients []string `protobuf:"bytes,6,rep,name=recipients,proto3" json:"recipients,omitempty"`
 	// The profile to use from the credentials file of each node. Only valid for S3.
@@ -64,6 +64,10 @@ type BackupSchedule struct {
 	// Suspends the schedule, so that no backups are written or deleted.
 	// Default: `false`.
 	Paused bool `protobuf:"varint,8,opt,name=paused,proto3" json:"paused,omitempty"`
+	// Writes unencrypted backups. A region without `secrets.key` or a KMS requires either this or
+	// `recipients`.
+	// Default: `false`.
+	Plaintext bool `protobuf:"varint,9,opt,name=plaintext,proto3" json:"plaintext,omitempty"`
 	// The revisions of the resource.
 	// Output only.
 	Meta          *Meta `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
@@ -153,6 +157,13 @@ func (x *BackupSchedule) GetProfile() string {
 func (x *BackupSchedule) GetPaused() bool {
 	if x != nil {
 		return x.Paused
+	}
+	return false
+}
+
+func (x *BackupSchedule) GetPlaintext() bool {
+	if x != nil {
+		return x.Plaintext
 	}
 	return false
 }
@@ -419,7 +430,7 @@ var File_supercluster_v1_backup_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/backup.proto\x12\x0fsupercluster.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\xb6\x02\n" +
+	"\x1csupercluster/v1/backup.proto\x12\x0fsupercluster.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\xd4\x02\n" +
 	"\x0eBackupSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12/\n" +
@@ -430,7 +441,8 @@ const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"recipients\x18\x06 \x03(\tR\n" +
 	"recipients\x12\x18\n" +
 	"\aprofile\x18\a \x01(\tR\aprofile\x12\x16\n" +
-	"\x06paused\x18\b \x01(\bR\x06paused\x12)\n" +
+	"\x06paused\x18\b \x01(\bR\x06paused\x12\x1c\n" +
+	"\tplaintext\x18\t \x01(\bR\tplaintext\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"\x1b\n" +
 	"\x19ListScheduleStatusRequest\"\xdb\x01\n" +
 	"\x1aListScheduleStatusResponse\x12\x12\n" +

@@ -221,7 +221,11 @@ type BackupRequest struct {
 	// Backs up this node's state without contacting a quorum. The backup may lack the latest writes.
 	Local bool `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
 	// Backs up the group that stores the surviving namespaces, instead of the region.
-	Group         bool `protobuf:"varint,2,opt,name=group,proto3" json:"group,omitempty"`
+	Group bool `protobuf:"varint,2,opt,name=group,proto3" json:"group,omitempty"`
+	// Sends the backup unencrypted. Otherwise it is encrypted for the `secrets.key` or KMS key of the
+	// region, and a region without either rejects the request. Below feature level 9, a backup is
+	// never encrypted, so that release 0.5.0 can restore it.
+	Plaintext     bool `protobuf:"varint,3,opt,name=plaintext,proto3" json:"plaintext,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -270,9 +274,19 @@ func (x *BackupRequest) GetGroup() bool {
 	return false
 }
 
+func (x *BackupRequest) GetPlaintext() bool {
+	if x != nil {
+		return x.Plaintext
+	}
+	return false
+}
+
 type BackupResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// The age file key of an encrypted backup, in the first message. It lets the caller verify this
+	// one file as it arrives. Do not store it.
+	FileKey       []byte `protobuf:"bytes,2,opt,name=file_key,json=fileKey,proto3" json:"file_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -310,6 +324,13 @@ func (*BackupResponse) Descriptor() ([]byte, []int) {
 func (x *BackupResponse) GetData() []byte {
 	if x != nil {
 		return x.Data
+	}
+	return nil
+}
+
+func (x *BackupResponse) GetFileKey() []byte {
+	if x != nil {
+		return x.FileKey
 	}
 	return nil
 }
@@ -2222,12 +2243,14 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\x12ListServersRequest\"Y\n" +
 	"\x13ListServersResponse\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\tR\bregionId\x12%\n" +
-	"\x0ehttp_addresses\x18\x02 \x03(\tR\rhttpAddresses\";\n" +
+	"\x0ehttp_addresses\x18\x02 \x03(\tR\rhttpAddresses\"Y\n" +
 	"\rBackupRequest\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\bR\x05local\x12\x14\n" +
-	"\x05group\x18\x02 \x01(\bR\x05group\"$\n" +
+	"\x05group\x18\x02 \x01(\bR\x05group\x12\x1c\n" +
+	"\tplaintext\x18\x03 \x01(\bR\tplaintext\"?\n" +
 	"\x0eBackupResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xed\a\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x19\n" +
+	"\bfile_key\x18\x02 \x01(\fR\afileKey\"\xed\a\n" +
 	"\x11GetStatusResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\tR\bregionId\x12\x12\n" +

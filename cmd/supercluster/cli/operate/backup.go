@@ -22,7 +22,7 @@ const unfinished = ".partial"
 // BackupCommand returns the `backup` command. Package main adds `restore`, which needs no server.
 func BackupCommand(a *cli.App) *cobra.Command {
 	return cli.Group("backup", "Create, verify and restore backups, and monitor backup schedules",
-		"  supercluster backup create --out /backups\n  supercluster backup verify /backups",
+		"  supercluster backup create --out /backups\n  supercluster backup verify /backups --config n1.yaml",
 		backupCreateCommand(a), backupListCommand(a), backupVerifyCommand(a), backupStatusCommand(a), backupKeygenCommand(a))
 }
 
@@ -38,6 +38,8 @@ type backupText struct {
 	Hash  string `json:"state_hash,omitempty"`
 	// ContentHash is that of every node of a region that begins with the backup; known when all of it was read.
 	ContentHash string `json:"content_hash,omitempty"`
+	// Encrypted is set by `backup create`.
+	Encrypted bool `json:"encrypted,omitempty"`
 	// State is `verified`, `whole` (it has its end; not checked), or what is wrong.
 	State string `json:"state"`
 	Error string `json:"error,omitempty"`

@@ -30,17 +30,28 @@ type spanText struct {
 	Encrypted     bool      `json:"encrypted"`
 }
 
-func describeSpan(s archive.Span, files []archive.File) backupText {
+func describeSpan(s archive.Span, at *BackupLocation) backupText {
 	f := s.Files[0]
 	b := backupText{File: f.Name(), State: "whole", Span: &spanText{f.Region, f.Schedule, f.Chain, f.Time, s.Until, f.Revision, s.End().Revision, len(s.Files), f.Encrypted}}
 	b.Group = backup.OfGroup(f.Region, f.RegionID)
 	for _, f := range s.Files {
 		b.Size += f.Size
 	}
-	if err := s.Gap(files); err != nil {
+	if err := at.lostAfter(s); err != nil {
 		b.State, b.Error = "later changes lost", cli.ErrorText(err)
 	}
 	return b
+}
+
+// lostAfter fails if a file that follows a span is missing.
+func (l *BackupLocation) lostAfter(s archive.Span) error {
+	full := s.Files[0]
+	sameSchedule := func(f archive.File) bool { return f.RegionID == full.RegionID && f.Schedule == full.Schedule }
+	missing := slices.DeleteFunc(slices.Clone(l.Missing), func(p archive.Position) bool { return !sameSchedule(archive.File(p)) })
+	if slices.ContainsFunc(l.Scheduled, func(f archive.File) bool { return f.Full() && sameSchedule(f) && f.Time.After(full.Time) }) {
+		missing = nil // the span of that backup reports them
+	}
+	return cmp.Or(s.Gap(l.Scheduled), s.Reaches(missing))
 }
 
 // spanTable lists scheduled backups.
@@ -69,8 +80,8 @@ func printBackups(a *cli.App, scheduled, single []backupText, t *cli.Table) erro
 }
 
 // verifySpans replays every full backup of an archive with its changes.
-func verifySpans(ctx context.Context, a *cli.App, source *BackupSource, from *archive.Archive, files []archive.File) (all []backupText, wrong error) {
-	spans := archive.Spans(files)
+func verifySpans(ctx context.Context, a *cli.App, source *BackupSource, at *BackupLocation) (all []backupText, wrong error) {
+	spans := archive.Spans(at.Scheduled)
 	if len(spans) == 0 {
 		return nil, fault.New(fault.NotFound, "no full backup found").WithHint("specify the location in the schedule's `to` field")
 	}
@@ -79,9 +90,9 @@ func verifySpans(ctx context.Context, a *cli.App, source *BackupSource, from *ar
 		if err != nil {
 			return all, backupFault(os.TempDir(), err)
 		}
-		replay := region.Replay{Files: source.Files(ctx, from, s), Progress: func(step string) { fmt.Fprintln(a.Err, step) }}
+		replay := region.Replay{Files: source.Files(ctx, at.Archive, s), Progress: func(step string) { fmt.Fprintln(a.Err, step) }}
 		err = errors.Join(replay.Merge(ctx, dir, io.Discard), os.RemoveAll(dir))
-		b := describeSpan(s, files)
+		b := describeSpan(s, at)
 		switch {
 		case fault.Is(err, fault.Corrupt):
 			b.State, b.Error = "damaged", cli.ErrorText(err)
@@ -92,9 +103,9 @@ func verifySpans(ctx context.Context, a *cli.App, source *BackupSource, from *ar
 		case b.Error == "":
 			b.State = "verified"
 		}
-		all, wrong = append(all, b), errors.Join(wrong, err, s.Gap(files))
+		all, wrong = append(all, b), errors.Join(wrong, err, at.lostAfter(s))
 	}
-	return all, cmp.Or(wrong, newestRestorable(files))
+	return all, cmp.Or(wrong, newestRestorable(at.Scheduled))
 }
 
 // newestRestorable fails if the newest changes of a schedule have lost their full backup, and so are in no span.

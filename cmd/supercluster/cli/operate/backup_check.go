@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +29,8 @@ func backupListCommand(a *cli.App) *cobra.Command {
 		Use: "ls FILE|DIR|s3://BUCKET/PREFIX", Short: "List backups and their restore points, without verifying their contents",
 		Example: "  supercluster backup ls /backups\n  supercluster backup ls s3://backups/dc1 -o json", Args: cli.Args(1, 1),
 	}
-	source := BackupSourceFlags(cmd, a.Getenv, false)
+	source := BackupSourceFlags(cmd, a.Getenv, true)
+	source.configFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := source.Prepare(cmd, args...); err != nil {
 			return err
@@ -40,7 +42,7 @@ func backupListCommand(a *cli.App) *cobra.Command {
 		defer at.Close()
 		var scheduled, single []backupText
 		for _, s := range archive.Spans(at.Scheduled) {
-			scheduled = append(scheduled, describeSpan(s, at.Scheduled))
+			scheduled = append(scheduled, describeSpan(s, at))
 		}
 		for _, f := range at.Singles {
 			b, err := lookAt(f)
@@ -69,6 +71,10 @@ func singleTable(all []backupText) *cli.Table {
 	t := &cli.Table{Header: []string{"FILE", "REGION", "INCARNATION", "REVISION", "TIME", "SIZE", "STATE"}}
 	for _, b := range all {
 		h, name := b.Backup, filepath.Base(b.File)
+		if named, ok := (SingleBackup{Path: b.File}).HeaderFromName(); h == nil && ok {
+			t.Add(name, named.Region, "-", fmt.Sprint(named.Revision), named.Time.Format(time.RFC3339), sizeText(uint64(b.Size)), b.State)
+			continue
+		}
 		if h == nil {
 			t.Add(name, "-", "-", "-", "-", sizeText(uint64(b.Size)), b.State)
 			continue
@@ -84,13 +90,13 @@ func singleTable(all []backupText) *cli.Table {
 // lookAt reads the two ends of a file.
 func lookAt(f SingleBackup) (b backupText, err error) {
 	b.File = f.Path
-	err = b.readEnds(f.section)
+	err = b.readEnds(f)
 	switch {
 	case strings.HasSuffix(f.Path, unfinished):
 		b.State = "unfinished"
 	case err == nil:
 		b.State = "whole"
-	case fault.Is(err, fault.Invalid) && strings.HasSuffix(f.Path, archive.EncryptedSuffix):
+	case (fault.Is(err, fault.Invalid) || fault.Is(err, fault.Denied)) && strings.HasSuffix(f.Path, archive.EncryptedSuffix):
 		b.State = "encrypted"
 		return b, nil
 	case fault.Is(err, fault.Invalid):
@@ -108,17 +114,21 @@ func lookAt(f SingleBackup) (b backupText, err error) {
 	return b, err
 }
 
-func (b *backupText) readEnds(file *io.SectionReader) error {
-	if file == nil {
+func (b *backupText) readEnds(f SingleBackup) error {
+	if f.section == nil {
 		return fault.New(fault.Invalid, "only a regular file, a directory or a bucket can be listed").WithHint("use `supercluster backup verify -` to read from a pipe")
 	}
-	b.Size = file.Size()
-	h, err := backup.ReadHeader(io.NewSectionReader(file, 0, b.Size))
+	b.Size = f.section.Size()
+	file, err := archive.DecryptSection(f.section, f.keys)
+	if err != nil {
+		return err
+	}
+	h, err := backup.ReadHeader(io.NewSectionReader(file, 0, file.Size()))
 	if err != nil {
 		return err
 	}
 	b.Backup = &h
-	t, err := backup.ReadTrailer(file, b.Size)
+	t, err := backup.ReadTrailer(file, file.Size())
 	if err == nil {
 		b.finish(&t)
 	}
@@ -131,12 +141,16 @@ func backupVerifyCommand(a *cli.App) *cobra.Command {
 		Long: `Verify each block of a backup against its checksum and the whole file against its digest, then restore it into a
 temporary store and compare the state hash. The temporary directory (TMPDIR) must have enough space for the state.
 
-In a directory or bucket, the command verifies every file that ends in ` + backup.Suffix + `. Scheduled backups are replayed
-together with their changes. The command fails if a file is damaged or missing, or if it finds no backup. Use - to read
-one backup from standard input.`,
-		Example: "  supercluster backup verify /backups\n  supercluster backup verify /backups/dc1-20261128T020000.000Z-r1200" + backup.Suffix, Args: cli.Args(1, -1),
+In a directory or bucket, the command verifies every backup. Scheduled backups are replayed together with their changes.
+The command fails if a file is damaged or missing, if it cannot decrypt one, or if it finds no backup. Use - to read one
+backup from standard input.`,
+		Example: `  supercluster backup verify /backups --config n1.yaml
+  supercluster backup verify /backups --secrets-key secrets.key --secrets-key replaced.key
+  supercluster backup verify s3://backups/dc1 --age-key backup.key`,
+		Args: cli.Args(1, -1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, true)
+	source.configFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := cmp.Or(a.CheckOutput(), source.Prepare(cmd, args...)); err != nil {
 			return err
@@ -160,11 +174,8 @@ func verifyBackups(ctx context.Context, a *cli.App, source *BackupSource, target
 			return err
 		}
 		if len(at.Scheduled) > 0 {
-			some, err := verifySpans(ctx, a, source, at.Archive, at.Scheduled)
+			some, err := verifySpans(ctx, a, source, at)
 			scheduled, wrong = append(scheduled, some...), errors.Join(wrong, err)
-		}
-		for _, f := range at.Encrypted() {
-			a.Remark("warning: %s is not checked, because it is encrypted; specify --age-key", f.Path)
 		}
 		files = append(files, at.Backups()...)
 	}

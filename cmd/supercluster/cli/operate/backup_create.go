@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"filippo.io/age"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
@@ -26,37 +24,44 @@ import (
 	"supercluster/region/backup"
 )
 
-// backupProducer makes a backup and calls read with its bytes.
-type backupProducer func(ctx context.Context, read func(io.Reader) error) error
+// backupProducer makes a backup and calls read with its bytes, and with its age file key if it is encrypted.
+type backupProducer func(ctx context.Context, read func(r io.Reader, fileKey []byte) error) error
 
-func backupCreateCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "create --out DIR|s3://BUCKET/PREFIX|-", Short: "Back up the complete state of the region at one revision",
-		Long: `Back up the complete state of the region at one revision, which includes every write acknowledged before the backup.
+const backupCreateHelp = `Back up the complete state of the region at one revision, which includes every write acknowledged before the backup.
 The server keeps serving requests. Blocks are verified as they are written, and the file gets its final name only when
 it is complete and on disk.
 
+The backup is encrypted for the secrets.key or the KMS key of the region, or else for --recipient. A region without a key
+requires --recipient or --plaintext. Below feature level 9 only --recipient encrypts, so that release 0.5.0 can restore it.
+
 Without a quorum, --level local backs up the state of one node, which may be missing the latest writes. With --data-dir,
-the command reads the data directory of a stopped node and requires no server. If set, --timeout limits how long the
-command waits for more data from the server.
+the command reads the data directory of a stopped node and requires no server; --config or --secrets-key then names the
+key. If set, --timeout limits how long the command waits for more data from the server.
 
 The namespaces that survive the loss of a region are stored in a group, which a backup of the region omits. --group backs
 up the group instead, from the replica in this server.
 
 A backup does not contain the private keys from ` + "`region init`" + ` or the secrets.key file. A restore requires them, so keep
-copies elsewhere.`,
+copies elsewhere.`
+
+func backupCreateCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "create --out DIR|s3://BUCKET/PREFIX|-", Short: "Back up the complete state of the region at one revision",
+		Long: backupCreateHelp,
 		Example: `  supercluster backup create --out /backups
   supercluster backup create --out s3://backups/dc1 --credentials s3.ini -o json
   supercluster backup create --out /backups --recipient "$(supercluster backup keygen backup.key)"
   supercluster backup create --out /backups --group
-  supercluster backup create --out /backups --level local --data-dir /var/lib/supercluster`,
+  supercluster backup create --out /backups --level local --data-dir /var/lib/supercluster --config n1.yaml`,
 		Args: cli.Args(0, 0),
 	}
 	out := cmd.Flags().String("out", "", "directory (created if missing) or bucket for the backup, or - for standard output")
 	dataDir := cmd.Flags().String("data-dir", "", "read this data directory of a stopped node; requires --level local")
 	group := cmd.Flags().Bool("group", false, "back up the group that stores the surviving namespaces, instead of the region")
-	keys := cmd.Flags().StringArray("recipient", nil, "age public key to encrypt the backup for; can be repeated")
+	keys := cmd.Flags().StringArray("recipient", nil, "age public key to encrypt the backup for, instead of the region's key; can be repeated")
+	plaintext := cmd.Flags().Bool("plaintext", false, "do not encrypt the backup")
 	bucket := BackupSourceFlags(cmd, a.Getenv, false)
+	bucket.configFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *out == "" {
 			return fault.Field("--out", "is required").WithHint("specify a directory for the backup")
@@ -65,12 +70,15 @@ copies elsewhere.`,
 		if err = cmp.Or(err, a.CheckOutput(), bucket.Prepare(cmd, *out)); err != nil {
 			return err
 		}
-		recipients, err := parseRecipients(cmd, *keys)
-		if err != nil {
+		protection := archive.Protection{Recipients: *keys, Plaintext: *plaintext}
+		if err := checkProtection(cmd, protection, bucket, *dataDir != ""); err != nil {
 			return err
 		}
+		if len(bucket.regionKeys) > 0 {
+			protection.Keys = bucket.regionKeys[0].BackupKeys
+		}
 		save := func(from backupProducer) error {
-			return saveBackup(cmd.Context(), a, manualBackup{from, recipients}, *out, bucket.Access)
+			return saveBackup(cmd.Context(), a, manualBackup{from, protection}, *out, bucket.Access)
 		}
 		if *dataDir != "" {
 			from, err := stoppedNodeBackup(a, *dataDir, local, *group)
@@ -80,14 +88,12 @@ copies elsewhere.`,
 			return save(from)
 		}
 		return a.Connect(func(c *cli.Client) error {
-			if len(recipients) == 0 {
-				warnIfSchedulesEncrypt(cmd.Context(), a, c, *out)
-			}
 			var silence time.Duration
 			if cmd.Flags().Changed("timeout") {
 				silence = a.Flags.Timeout
 			}
-			if err := save(serverBackup(c, &pb.BackupRequest{Local: local, Group: *group}, silence)); err != nil {
+			req := &pb.BackupRequest{Local: local, Group: *group, Plaintext: *plaintext || len(*keys) > 0} // recipients are applied here
+			if err := save(serverBackup(c, req, silence)); err != nil {
 				if local && fault.Is(err, fault.Unavailable) {
 					a.Remark("if the node was started without a quorum or runs an older version, stop it and add --data-dir")
 				}
@@ -102,13 +108,26 @@ copies elsewhere.`,
 	return cmd
 }
 
-// parseRecipients parses --recipient. An empty value is rejected, so that an unset variable cannot turn the encryption off.
-func parseRecipients(cmd *cobra.Command, keys []string) ([]age.Recipient, error) {
-	recipients, err := archive.Recipients(keys)
-	if cmd.Flags().Changed("recipient") && (err != nil || len(keys) == 0 || slices.Contains(keys, "")) {
-		return nil, fault.Field("--recipient", "must be an age public key").WithHint("create one with `supercluster backup keygen FILE`")
+// checkProtection checks the flags that choose the encryption. An empty --recipient is rejected, since it is usually an unset variable.
+func checkProtection(cmd *cobra.Command, p archive.Protection, source *BackupSource, offline bool) error {
+	var given []string
+	for _, name := range []string{"recipient", "plaintext", "config", "secrets-key"} {
+		if cmd.Flags().Changed(name) && (name != "plaintext" || p.Plaintext) {
+			given = append(given, "--"+name)
+		}
 	}
-	return recipients, nil
+	_, err := archive.Recipients(p.Recipients)
+	switch {
+	case cmd.Flags().Changed("recipient") && (err != nil || len(p.Recipients) == 0 || slices.Contains(p.Recipients, "")):
+		return fault.Field("--recipient", "must be an age public key").WithHint("create one with `supercluster backup keygen FILE`")
+	case len(given) > 1:
+		return fault.Field(given[0], "cannot be used with %s", given[1])
+	case len(source.keyFiles) > 1:
+		return fault.Field("--secrets-key", "can be specified only once for a new backup")
+	case !offline && (source.configFile != "" || len(source.keyFiles) > 0):
+		return fault.Field(given[0], "requires --data-dir, because a server encrypts with its own key")
+	}
+	return nil
 }
 
 // backupIsLocal reads the flags that choose the level of a read.
@@ -127,7 +146,7 @@ func backupIsLocal(a *cli.App) (bool, error) {
 
 // serverBackup asks a server. Unless silence is 0, it gives up when nothing arrives for so long.
 func serverBackup(c *cli.Client, req *pb.BackupRequest, silence time.Duration) backupProducer {
-	return func(ctx context.Context, read func(io.Reader) error) error {
+	return func(ctx context.Context, read func(io.Reader, []byte) error) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		stream, err := c.Cluster.Backup(ctx, req)
@@ -136,12 +155,13 @@ func serverBackup(c *cli.Client, req *pb.BackupRequest, silence time.Duration) b
 		}
 		silent := fault.New(fault.Deadline, "the server sent no data for %v", silence).
 			WithHint("increase --timeout; a region without a quorum requires --level local")
-		var chunks io.Reader = &chunkReader{stream: stream, silence: silence, giveUp: func() { cancel(silent) }}
-		if req.GetGroup() {
-			chunks, err = expectGroup(chunks)
+		chunks := &chunkReader{stream: stream, silence: silence, giveUp: func() { cancel(silent) }}
+		var whole io.Reader = chunks
+		if _, err = chunks.Read(nil); err == nil && req.GetGroup() && chunks.fileKey == nil { // the first message has the key
+			whole, err = expectGroup(chunks)
 		}
 		if err == nil {
-			err = read(chunks)
+			err = read(whole, chunks.fileKey)
 		}
 		if err != nil && errors.Is(context.Cause(ctx), silent) {
 			return silent
@@ -152,12 +172,11 @@ func serverBackup(c *cli.Client, req *pb.BackupRequest, silence time.Duration) b
 
 // expectGroup fails unless a backup is of a group. An earlier release ignores the request for one.
 func expectGroup(r io.Reader) (io.Reader, error) {
-	var start bytes.Buffer
-	h, err := backup.ReadHeader(io.TeeReader(r, &start))
+	h, r, err := backup.PeekHeader(r)
 	if err == nil && !backup.OfGroup(h.Region, h.RegionID) {
 		err = fault.New(fault.Unsupported, "the server runs a release that has no groups")
 	}
-	return io.MultiReader(&start, r), err
+	return r, err
 }
 
 // stoppedNodeBackup reads a data directory.
@@ -183,8 +202,9 @@ func stoppedNodeBackup(a *cli.App, dir string, local, group bool) (backupProduce
 			return nil, err
 		}
 	}
-	return func(ctx context.Context, read func(io.Reader) error) error {
-		return archive.Pipe(func(w io.Writer) error { return region.BackupStopped(ctx, dir, w, a.Version, time.Now()) }, read)
+	return func(ctx context.Context, read func(io.Reader, []byte) error) error {
+		write := func(w io.Writer) error { return region.BackupStopped(ctx, dir, w, a.Version, time.Now()) }
+		return archive.Pipe(write, func(r io.Reader) error { return read(r, nil) })
 	}, nil
 }
 
@@ -214,6 +234,8 @@ func secretWarnings(s *pb.GetStatusResponse) (all []string) {
 type chunkReader struct {
 	stream grpc.ServerStreamingClient[pb.BackupResponse]
 	rest   []byte
+	// fileKey is set by the first Read of an encrypted backup.
+	fileKey []byte
 	// giveUp is called when a message takes longer than silence, unless that is 0.
 	silence time.Duration
 	giveUp  func()
@@ -233,6 +255,9 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 			return 0, status.FromGRPC(err)
 		}
 		c.rest = msg.GetData()
+		if key := msg.GetFileKey(); len(key) > 0 {
+			c.fileKey = key
+		}
 	}
 	n := copy(p, c.rest)
 	c.rest = c.rest[n:]

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"filippo.io/age"
+
 	"supercluster/internal/base/fault"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
@@ -24,8 +26,8 @@ type BackupLocation struct {
 	Archive   *archive.Archive
 	Scheduled []archive.File
 	Singles   []SingleBackup
-
-	decrypts bool
+	// Missing has the positions of the schedules whose newest file is not in Scheduled.
+	Missing []archive.Position
 }
 
 // SingleBackup is a file that is restored by itself.
@@ -35,7 +37,8 @@ type SingleBackup struct {
 	Open   func() (io.ReadCloser, error)
 	Stream bool
 
-	section *io.SectionReader // nil if it is not a regular file
+	section *io.SectionReader // as it is stored; nil if it is not a regular file
+	keys    []age.Identity
 }
 
 // Locate lists a location. A local path that is not a directory counts as a file, even if it does
@@ -63,7 +66,7 @@ func (s *BackupSource) Locate(ctx context.Context, target string) (*BackupLocati
 // localFile is the location of one local file. info is nil if the file cannot be found.
 func (s *BackupSource) localFile(ctx context.Context, path string, info os.FileInfo) (*BackupLocation, error) {
 	at := &BackupLocation{Target: path, IsFile: true}
-	f := SingleBackup{Path: path, Open: func() (io.ReadCloser, error) { return s.Open(path) }}
+	f := SingleBackup{Path: path, Open: func() (io.ReadCloser, error) { return s.Open(path) }, keys: s.keys}
 	switch {
 	case info == nil:
 	case info.Mode().IsRegular():
@@ -91,19 +94,25 @@ func (s *BackupSource) list(ctx context.Context, target string) (*BackupLocation
 		a.Close()
 		return nil, err
 	}
-	at := &BackupLocation{Target: target, Archive: a, Scheduled: scheduled, decrypts: s.key != ""}
+	at := &BackupLocation{Target: target, Archive: a, Scheduled: scheduled}
+	var positions []archive.Position
 	for _, e := range other {
+		if p, ok := e.Position(); ok {
+			positions = append(positions, p)
+			continue
+		}
 		// Other objects are left out, since looking at one costs requests.
-		if !archive.IsBucket(target) || hasBackupSuffix(e.Name, true) {
+		if !archive.IsBucket(target) || hasBackupSuffix(e.Name) {
 			at.Singles = append(at.Singles, s.entry(ctx, at, e))
 		}
 	}
+	at.Missing = archive.Missing(positions, scheduled)
 	return at, nil
 }
 
 func (s *BackupSource) entry(ctx context.Context, in *BackupLocation, e archive.Entry) SingleBackup {
 	return SingleBackup{
-		Path: strings.TrimRight(in.Target, "/") + "/" + e.Name, section: in.Archive.Section(ctx, e),
+		Path: strings.TrimRight(in.Target, "/") + "/" + e.Name, section: in.Archive.Section(ctx, e), keys: s.keys,
 		Open: func() (io.ReadCloser, error) { return s.decrypt(in.Archive.GetEntry(ctx, e)) },
 	}
 }
@@ -130,33 +139,22 @@ func (s *BackupSource) orObject(ctx context.Context, empty *BackupLocation) *Bac
 	return &BackupLocation{Target: empty.Target, IsFile: true, Archive: a, Singles: []SingleBackup{file}}
 }
 
-func hasBackupSuffix(name string, orEncrypted bool) bool {
-	return strings.HasSuffix(name, backup.Suffix) || orEncrypted && strings.HasSuffix(name, backup.Suffix+archive.EncryptedSuffix)
+func hasBackupSuffix(name string) bool {
+	return strings.HasSuffix(strings.TrimSuffix(name, archive.EncryptedSuffix), backup.Suffix)
 }
 
-// Backups returns the Singles that are named like backups. Encrypted ones count if there is a key.
+// Backups returns the Singles that are named like backups.
 func (l *BackupLocation) Backups() []SingleBackup {
-	return slices.DeleteFunc(slices.Clone(l.Singles), func(f SingleBackup) bool { return !l.IsFile && !hasBackupSuffix(f.Path, l.decrypts) })
-}
-
-// Encrypted returns the Singles that Backups omits because there is no key.
-func (l *BackupLocation) Encrypted() []SingleBackup {
-	return slices.DeleteFunc(slices.Clone(l.Singles), func(f SingleBackup) bool {
-		return l.IsFile || l.decrypts || !strings.HasSuffix(f.Path, backup.Suffix+archive.EncryptedSuffix)
-	})
+	return slices.DeleteFunc(slices.Clone(l.Singles), func(f SingleBackup) bool { return !l.IsFile && !hasBackupSuffix(f.Path) })
 }
 
 // CheckHasBackups fails for a directory or a prefix without any backup.
 func (l *BackupLocation) CheckHasBackups() error {
-	switch {
-	case len(l.Scheduled)+len(l.Backups()) > 0:
+	if len(l.Scheduled)+len(l.Backups()) > 0 {
 		return nil
-	case slices.ContainsFunc(l.Singles, func(f SingleBackup) bool { return hasBackupSuffix(f.Path, true) }):
-		return fault.New(fault.Invalid, "the backups in %s are encrypted", l.Target).WithHint("use --age-key to specify the file with a recipient's private key")
-	default:
-		return fault.New(fault.NotFound, "no backup found in %s: no file name ends in %s", l.Target, backup.Suffix).
-			WithHint("specify the directory passed to `supercluster backup create --out`, or the location in the schedule's `to` field")
 	}
+	return fault.New(fault.NotFound, "no backup found in %s: no file name ends in %s", l.Target, backup.Suffix).
+		WithHint("specify the directory passed to `supercluster backup create --out`, or the location in the schedule's `to` field")
 }
 
 // Close releases the connections to a bucket.

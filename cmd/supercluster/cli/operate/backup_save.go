@@ -16,52 +16,16 @@ import (
 
 	"filippo.io/age"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/atomicfile"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
-	"supercluster/region/record"
 )
 
-// warnIfSchedulesEncrypt warns that a manual backup is plaintext in a location whose scheduled backups are encrypted.
-func warnIfSchedulesEncrypt(ctx context.Context, a *cli.App, c *cli.Client, out string) {
-	if out == standardStream {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
-	defer cancel()
-	all, err := cli.Pages(func(token string) ([]*pb.Resource, string, error) {
-		r, err := c.Resources.ListResources(ctx, &pb.ListResourcesRequest{
-			Kind: record.KindBackupSchedule.Name(), Read: c.Read, PageSize: cli.PageSize, PageToken: token,
-		})
-		return r.GetResources(), r.GetNextPageToken(), err
-	})
-	if err != nil {
-		return // a backup does not require access to the schedules
-	}
-	for _, r := range all {
-		if s := r.GetBackupSchedule(); len(s.GetRecipients()) > 0 && sameLocation(s.GetTo(), out) {
-			a.Remark("warning: this backup is not encrypted, although schedule %s encrypts its backups in the same location; "+
-				"to encrypt one, add --recipient %s", s.GetName(), strings.Join(s.GetRecipients(), " --recipient "))
-			return
-		}
-	}
-}
-
-func sameLocation(x, y string) bool {
-	if archive.IsBucket(x) || archive.IsBucket(y) {
-		return strings.TrimRight(x, "/") == strings.TrimRight(y, "/")
-	}
-	first, err := os.Stat(x)
-	second, other := os.Stat(y)
-	return err == nil && other == nil && os.SameFile(first, second)
-}
-
-// manualBackup is a backup to store. It is encrypted if it has recipients.
+// manualBackup is a backup to store. protection applies unless the producer has encrypted it.
 type manualBackup struct {
 	produce    backupProducer
-	recipients []age.Recipient
+	protection archive.Protection
 }
 
 // saveBackup stores a backup where --out says, and prints what it is of.
@@ -83,6 +47,10 @@ func saveBackup(ctx context.Context, a *cli.App, from manualBackup, out string, 
 	if err != nil {
 		return err
 	}
+	if !made.Encrypted && !from.protection.Plaintext {
+		a.Remark("warning: this backup is not encrypted, so that release 0.5.0 can restore it: it has feature level %d; "+
+			"to encrypt it, add --recipient", made.Backup.FeatureLevel)
+	}
 	if made.Backup.Local {
 		a.Remark("warning: this backup contains the state of node %s only and may be missing the latest writes", made.Backup.Node)
 	}
@@ -97,18 +65,34 @@ func saveBackup(ctx context.Context, a *cli.App, from manualBackup, out string, 
 // copyBackup writes a backup to w and checks it on the way. explain converts the errors of w.
 func copyBackup(ctx context.Context, a *cli.App, from manualBackup, w io.Writer, explain func(error) error) (made backupText, err error) {
 	out := &countingWriter{w: w}
-	err = from.produce(ctx, func(r io.Reader) error {
-		return archive.Encrypt(out, from.recipients, func(w io.Writer) error {
-			in, err := backup.NewReader(io.TeeReader(r, w))
+	check := func(plain io.Reader, encrypted bool) error {
+		in, err := backup.NewReader(plain)
+		if err != nil {
+			return err
+		}
+		defer in.Close()
+		content, err := checkRows(a, in)
+		made = backupText{Backup: &in.Header, State: "whole", ContentHash: hex.EncodeToString(content[:]), Encrypted: encrypted}
+		made.finish(&in.Trailer)
+		return cmp.Or(ctx.Err(), err)
+	}
+	err = from.produce(ctx, func(r io.Reader, fileKey []byte) error {
+		if fileKey != nil {
+			plain, err := archive.Decrypt(io.NopCloser(io.TeeReader(r, out)), []age.Identity{age.NewInjectedFileKeyIdentity(fileKey)})
 			if err != nil {
 				return err
 			}
-			defer in.Close()
-			content, err := checkRows(a, in)
-			made = backupText{Backup: &in.Header, State: "whole", ContentHash: hex.EncodeToString(content[:])}
-			made.finish(&in.Trailer)
-			return cmp.Or(ctx.Err(), err)
-		})
+			return check(plain, true)
+		}
+		h, r, err := backup.PeekHeader(r)
+		if err != nil {
+			return err
+		}
+		e, err := from.protection.For(ctx, h.FeatureLevel)
+		if err != nil {
+			return err
+		}
+		return archive.Encrypt(out, e.Recipients, func(w io.Writer) error { return check(io.TeeReader(r, w), len(e.Recipients) > 0) })
 	})
 	made.Size = out.size
 	if out.err != nil {
@@ -132,9 +116,11 @@ func (f SingleBackup) HeaderFromName() (h backup.Header, ok bool) {
 	return backup.Header{Region: parts[1], Time: when, Revision: revision}, err == nil && invalid == nil
 }
 
-func (b manualBackup) name(h *backup.Header) string {
+// name returns the file name of a manual backup.
+func (b *backupText) name() string {
+	h := b.Backup
 	name := fmt.Sprintf("%s-%s-r%d%s", h.Region, h.Time.UTC().Format(nameTime), h.Revision, backup.Suffix)
-	if len(b.recipients) > 0 {
+	if b.Encrypted {
 		name += archive.EncryptedSuffix
 	}
 	return name
@@ -163,7 +149,7 @@ func backupToFolder(ctx context.Context, a *cli.App, from manualBackup, dir stri
 	if made, err = copyBackup(ctx, a, from, file, func(err error) error { return backupFault(dir, err) }); err != nil {
 		return made, err
 	}
-	made.File = filepath.Join(dir, from.name(made.Backup))
+	made.File = filepath.Join(dir, made.name())
 	if err = errors.Join(file.Sync(), file.Close()); err == nil {
 		err = atomicfile.Rename(file.Name(), made.File)
 	}
@@ -195,7 +181,7 @@ func backupToBucket(ctx context.Context, a *cli.App, from manualBackup, target s
 	}
 	stored, err := bucket.PutEntry(ctx, func(w io.Writer) (string, error) {
 		_, err := io.Copy(w, io.NewSectionReader(file, 0, made.Size))
-		return from.name(made.Backup), err
+		return made.name(), err
 	})
 	if warning := bucket.Warning(); warning != "" {
 		a.Remark("warning: %s", warning)

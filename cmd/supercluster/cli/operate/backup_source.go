@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"os"
 	"slices"
 
 	"filippo.io/age"
@@ -11,8 +12,10 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
+	"supercluster/internal/security/keyfiles"
 	"supercluster/region"
 	"supercluster/region/archive"
+	"supercluster/secrets/keyring"
 )
 
 // BackupSource has the flags of commands that read backups.
@@ -20,16 +23,34 @@ type BackupSource struct {
 	Access archive.Access
 	key    string
 	keys   []age.Identity
-	stdin  io.Reader
+	// configFile and keyFiles name the keys of regions, which Prepare reads into regionKeys.
+	configFile string
+	keyFiles   []string
+	regionKeys []keyring.Keys
+	stdin      io.Reader
 }
 
-// BackupSourceFlags adds the flags for a bucket to a command, and with decrypts the one for a key.
+// UseKeysOf adds the keys in the configuration of a server. It is called before Prepare.
+func (s *BackupSource) UseKeysOf(c config.Server) {
+	if c.Secrets != (config.Secrets{}) {
+		s.regionKeys = append(s.regionKeys, keyfiles.All(c.Secrets))
+	}
+}
+
+// configFlag adds --config to a command that has no other use for it.
+func (s *BackupSource) configFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&s.configFile, "config", "", "configuration file of a server, which names the secrets.key or the KMS of the backup")
+}
+
+// BackupSourceFlags adds the flags for a bucket and for key files to a command, and with decrypts the one for an age key.
 func BackupSourceFlags(cmd *cobra.Command, getenv func(string) string, decrypts bool) *BackupSource {
 	s := &BackupSource{Access: archive.Access{Getenv: getenv}}
 	cmd.Flags().StringVar(&s.Access.File, "credentials", "", "file with the S3 endpoint and credentials, used instead of the AWS_* variables")
 	cmd.Flags().StringVar(&s.Access.Profile, "profile", "", "section of the credentials file to use instead of [default]")
+	cmd.Flags().StringArrayVar(&s.keyFiles, "secrets-key", nil, "file with the secrets.key of the backup")
 	if decrypts {
-		cmd.Flags().StringVar(&s.key, "age-key", "", "file with the private key for encrypted backups, or - for standard input")
+		cmd.Flag("secrets-key").Usage += "; can be repeated"
+		cmd.Flags().StringVar(&s.key, "age-key", "", "file with the private key of a recipient, or - for standard input")
 	}
 	return s
 }
@@ -57,14 +78,41 @@ func (s *BackupSource) Prepare(cmd *cobra.Command, targets ...string) (err error
 		return err
 	}
 	s.stdin = cmd.InOrStdin()
-	return s.readKeys()
+	if err := s.readRegionKeys(cmd); err != nil {
+		return err
+	}
+	return s.readKeys(cmd.Context())
+}
+
+// readRegionKeys reads the keys of --secrets-key and --config.
+func (s *BackupSource) readRegionKeys(cmd *cobra.Command) error {
+	if cmd.Flags().Changed("secrets-key") && (len(s.keyFiles) == 0 || slices.Contains(s.keyFiles, "")) {
+		return fault.Field("--secrets-key", "is empty").WithHint("specify a copy of the server's secrets.key")
+	}
+	for _, file := range s.keyFiles {
+		path, err := config.Path(file)
+		if err != nil {
+			return err
+		}
+		key, err := keyfiles.Load("--secrets-key", path)
+		if err != nil {
+			return err
+		}
+		s.regionKeys = append(s.regionKeys, keyring.Keys{Key: key})
+	}
+	if s.configFile == "" {
+		return nil
+	}
+	if err := CheckConfigPath(s.configFile); err != nil {
+		return err
+	}
+	c, _, err := config.Load(config.Sources{File: s.configFile, Env: os.Environ()})
+	s.UseKeysOf(c)
+	return err
 }
 
 // readKeys reads the file of --age-key once, since it may be a pipe.
-func (s *BackupSource) readKeys() error {
-	if s.keys != nil {
-		return nil
-	}
+func (s *BackupSource) readKeys(ctx context.Context) error {
 	path, err := config.Path(s.key)
 	switch {
 	case err != nil:
@@ -73,20 +121,8 @@ func (s *BackupSource) readKeys() error {
 	default:
 		s.keys, err = archive.Identities(path)
 	}
+	s.keys = append(s.keys, archive.RegionIdentity(ctx, s.regionKeys))
 	return err
-}
-
-// Scheduled calls use with the files that schedules wrote to a bucket or folder. It returns false for a path that has none.
-func (s *BackupSource) Scheduled(ctx context.Context, target string, use func(*archive.Archive, []archive.File) error) (bool, error) {
-	at, err := s.Locate(ctx, target)
-	if err != nil {
-		return true, err
-	}
-	defer at.Close()
-	if at.IsFile || len(at.Scheduled) == 0 && !archive.IsBucket(target) {
-		return false, nil
-	}
-	return true, use(at.Archive, at.Scheduled)
 }
 
 // Open opens one backup in the file system.
@@ -96,10 +132,6 @@ func (s *BackupSource) Open(path string) (io.ReadCloser, error) {
 
 func (s *BackupSource) decrypt(file io.ReadCloser, err error) (io.ReadCloser, error) {
 	if err != nil {
-		return nil, err
-	}
-	if err := s.readKeys(); err != nil {
-		file.Close()
 		return nil, err
 	}
 	return archive.Decrypt(file, s.keys)

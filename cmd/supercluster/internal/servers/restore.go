@@ -27,7 +27,11 @@ func RestoreCommand() *cobra.Command {
 before starting any of them. It requires no running server. Then start all members as usual, without --bootstrap.
 
 From a directory or bucket, the command restores the latest state, or the state that --at or --revision selects from
-scheduled backups. Use - to read a backup from standard input. After an interruption, run the same command again.
+scheduled backups. If the newest file of a schedule is missing, it requires one of those flags. Use - to read a backup
+from standard input. After an interruption, run the same command again.
+
+The secrets.key or the KMS in the configuration decrypts the backup. Use --secrets-key for a key that has been replaced,
+and --age-key for a backup with recipients.
 
 Compare the restored state hash on all members. It covers the member list, and nodes that print different hashes do not
 form one region.
@@ -44,8 +48,7 @@ from its peers the records that it exported after the backup, and then starts a 
 With --group, the command restores the group that stores the surviving namespaces, after it has lost its majority. Run
 it on one server only, which can be running. That server becomes the only voter, and the others replace their replicas
 when they reach it. Writes that the backup lacks are lost.`,
-		Example: `  supercluster backup verify dc1.scbackup
-  supercluster backup restore dc1.scbackup --config n1.yaml
+		Example: `  supercluster backup restore /backups --config n1.yaml
   supercluster backup restore s3://backups/dc1 --config n1.yaml --age-key backup.key --at 2026-05-01T10:00:00Z
   supercluster backup restore /backups --config n1.yaml --revision 1200 -o json
   supercluster backup restore /backups --config n1.yaml --group`,
@@ -62,7 +65,8 @@ when they reach it. Writes that the backup lacks are lost.`,
 		if err := operate.CheckConfigPath(*file); err != nil {
 			return err
 		}
-		c, err := loadConfig(cmd, *file)
+		c, doubts, err := node.LoadConfig(*file, nil) // --secrets-key adds a key here, and does not replace the setting
+		warn(cmd, doubts)
 		if err != nil {
 			return err
 		}
@@ -95,6 +99,7 @@ type backupReader = func(region.RestoreConfig) (region.Restored, error)
 func (c *restoreChoice) reader(cmd *cobra.Command, from string, server config.Server) backupReader {
 	return func(cfg region.RestoreConfig) (region.Restored, error) {
 		cfg.Progress = func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), fault.Visible(step)) }
+		c.source.UseKeysOf(server)
 		return c.restore(cmd, from, server.Backup.Credentials, cfg)
 	}
 }

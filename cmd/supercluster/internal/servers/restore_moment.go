@@ -67,6 +67,9 @@ func (c *restoreChoice) restore(cmd *cobra.Command, from, credentials string, cf
 	if err := at.CheckHasBackups(); err != nil {
 		return restored, err
 	}
+	at.Missing = slices.DeleteFunc(at.Missing, func(p archive.Position) bool {
+		return !moment.Newest() || !ofRegion(&cfg, p.Region, p.RegionID) || c.chain != "" && p.Chain != c.chain
+	})
 	if moment.Newest() && c.chain == "" {
 		switch single, err := newestSingle(at, &cfg); {
 		case err != nil:
@@ -80,6 +83,9 @@ func (c *restoreChoice) restore(cmd *cobra.Command, from, credentials string, cf
 	}
 	span, err := c.plan(at.Scheduled, &cfg, moment)
 	if err != nil {
+		return restored, err
+	}
+	if err := span.Reaches(at.Missing); err != nil {
 		return restored, err
 	}
 	return region.RestoreReplay(ctx, cfg, region.Replay{Files: c.source.Files(ctx, at.Archive, span), Moment: moment, Progress: cfg.Progress})

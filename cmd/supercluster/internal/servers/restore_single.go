@@ -26,14 +26,7 @@ type candidate struct {
 // the scheduled backups hold it. It fails rather than settle for an older state.
 func newestSingle(at *operate.BackupLocation, cfg *region.RestoreConfig) (*operate.SingleBackup, error) {
 	files := at.Backups()
-	for _, f := range at.Encrypted() {
-		if _, named := f.HeaderFromName(); named {
-			files = append(files, f)
-		} else {
-			cfg.Progress("warning: " + f.Path + " is skipped, because it is encrypted; specify --age-key to include it")
-		}
-	}
-	if len(files) == 1 && len(at.Scheduled) == 0 {
+	if len(files) == 1 && len(at.Scheduled)+len(at.Missing) == 0 {
 		return &files[0], nil
 	}
 	scheduled := slices.DeleteFunc(slices.Clone(at.Scheduled), func(f archive.File) bool { return !ofRegion(cfg, f.Region, f.RegionID) })
@@ -56,6 +49,11 @@ func newestSingle(at *operate.BackupLocation, cfg *region.RestoreConfig) (*opera
 	}
 	if newest.unreadable != nil {
 		return nil, cannotDecrypt(newest)
+	}
+	for _, p := range at.Missing {
+		if p.Time.After(newest.Time) {
+			return nil, p.Lost(newest.file.Path).WithHint("put the file back, or give up its writes by specifying the file to restore")
+		}
 	}
 	// The time proves nothing if the node may have been behind, or if its clock was ahead.
 	doubtful := newest.Local || time.Until(newest.Time) > maxAhead
