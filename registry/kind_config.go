@@ -26,6 +26,8 @@ type Condition struct {
 	AtOnce bool
 	// firstRoute: the transaction also writes the first route to the target of a traffic policy.
 	firstRoute bool
+	// committed is the view without the other writes of the transaction. It is nil if there are none.
+	committed *View
 }
 
 func (c Condition) check() error {

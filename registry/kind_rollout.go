@@ -29,8 +29,11 @@ func rolloutKey(key record.Key) record.Key {
 	return namespaceIDs{key.Tenant, key.Namespace}.key(record.KindRollout, rolloutName(key.Kind, key.Name))
 }
 
-// guard makes a transaction depend on the revision of a record; 0: on its absence.
+// guard makes a transaction depend on the revision of a record, or with 0 on its absence, unless it does already.
 func guard(t *record.Txn, k record.Key, revision uint64) {
+	if slices.ContainsFunc(t.Compare, func(c record.Compare) bool { return c.Key == k && c.Number == revision }) {
+		return
+	}
 	c := absent(k)
 	if revision != 0 {
 		c = unchanged(k, revision)
@@ -45,20 +48,15 @@ func PinPolicy(v *View, t *record.Txn, ref Ref) error {
 	if err != nil {
 		return err
 	}
-	pin := func(k record.Key, revision uint64) {
-		if !slices.ContainsFunc(t.Compare, func(c record.Compare) bool { return c.Key == k && c.Number == revision }) {
-			guard(t, k, revision)
-		}
-	}
-	pin(key, v.WrittenAt(ref))
+	guard(t, key, v.WrittenAt(ref))
 	if _, ok := v.Rollout(ref); !ok {
-		pin(rolloutKey(key), 0)
+		guard(t, rolloutKey(key), 0)
 	}
 	return nil
 }
 
 // stage changes the put of a traffic policy into the start of a rollout, if the policy asks for one and differs from the stable version.
-// Any other put ends the rollout of the policy.
+// Any other put that protectPending allows ends the rollout of the policy.
 func stage(v *View, t *record.Txn, c Condition) error {
 	key, value := t.Then[0].Key, t.Then[0].Value
 	p, ok := decodePolicy(key.Kind.Name(), value)
@@ -68,6 +66,11 @@ func stage(v *View, t *record.Txn, c Condition) error {
 	in, _ := v.NamespaceNamed(key.Tenant, key.Namespace)
 	ref := Ref{in, key.Kind, key.Name}
 	stable, exists := findPolicy[*PolicyView](v, key.Kind, in.Tenant, in.Namespace, key.Name)
+	last, ok := v.Rollout(ref)
+	repeats := ok && !last.Promoted() && proto.Equal(last.Candidate.Policy, p)
+	if err := protectPending(cmp.Or(c.committed, v), t, ref, key, c, repeats); err != nil {
+		return err
+	}
 	if c.AtOnce || p.GetRollout() == nil || exists && sameSettings(stable.Policy, p) {
 		t.Then = append(t.Then, remove(rolloutKey(key)))
 		return nil
@@ -84,16 +87,15 @@ func stage(v *View, t *record.Txn, c Condition) error {
 		t.Then = append(t.Then, put(rolloutKey(key), stored))
 		return err
 	}
-	if last, ok := v.Rollout(ref); ok && !last.Promoted() && proto.Equal(last.Candidate.Policy, p) {
-		if !last.Running() {
-			return fault.New(fault.Conflict, "this version of %s was rolled back: %s", ref, last.Record.GetReason()).
-				WithHint("change the policy, or retry the rollout: supercluster rollout retry %s %s", key.Kind.Name(), key.Name)
-		}
+	if repeats && last.Running() {
 		t.Then = []record.TxnOp{get(rolloutKey(key))} // the rollout goes on
 		return nil
 	}
+	if repeats {
+		return fault.New(fault.Conflict, "this version of %s was rolled back: %s", ref, last.Record.GetReason()).
+			WithHint("change the policy, or retry the rollout: supercluster rollout retry %s %s", key.Kind.Name(), key.Name)
+	}
 	guard(t, key, v.WrittenAt(ref))
-	guard(t, rolloutKey(key), v.WrittenAt(Ref{in, record.KindRollout, rolloutKey(key).Name}))
 	stored, err := encode(newRollout(v, ref, value, t.Writer))
 	t.Then = []record.TxnOp{put(rolloutKey(key), stored)}
 	return err
@@ -132,7 +134,7 @@ func UpdateRolloutOp(v *View, r *RolloutView, next *pb.RolloutRecord, w Write) (
 		return record.Op{}, err
 	}
 	next = proto.CloneOf(next)
-	next.Since = timestamppb.New(time.Unix(0, w.Writer.Time))
+	next.Since, next.Revision = timestamppb.New(time.Unix(0, w.Writer.Time)), r.Revision()
 	stored, err := encode(next)
 	op := w.txn(key.Tenant, record.ShardData, nil, []record.TxnOp{put(rolloutKey(key), stored)}, nil)
 	guard(op.Txn, rolloutKey(key), r.ModifyRevision)
@@ -144,7 +146,8 @@ func UpdateRolloutOp(v *View, r *RolloutView, next *pb.RolloutRecord, w Write) (
 }
 
 // ControlRolloutOp stops, promotes, retries or discards the rollout of a policy. If it is in that state already, the operation changes nothing.
-func ControlRolloutOp(v *View, of Ref, action pb.RolloutAction, w Write) (record.Op, error) {
+// Unless expect is 0, the candidate must have that revision.
+func ControlRolloutOp(v *View, of Ref, action pb.RolloutAction, expect uint64, w Write) (record.Op, error) {
 	key, err := ResourceKey(v, of)
 	if err = cmp.Or(err, w.check()); err != nil {
 		return record.Op{}, err
@@ -155,6 +158,9 @@ func ControlRolloutOp(v *View, of Ref, action pb.RolloutAction, w Write) (record
 	}
 	if r.IsCopy() {
 		return record.Op{}, fault.New(fault.NotHome, "the rollout of %s is stored in the group", of).WithHint("allow forwarding")
+	}
+	if err := r.checkControl(action, expect, w.Writer.Actor); err != nil {
+		return record.Op{}, err
 	}
 	stop, promote := action == pb.RolloutAction_ROLLOUT_ACTION_STOP, action == pb.RolloutAction_ROLLOUT_ACTION_PROMOTE
 	by := " by " + w.Writer.Actor
@@ -170,7 +176,9 @@ func ControlRolloutOp(v *View, of Ref, action pb.RolloutAction, w Write) (record
 		return record.Op{}, fault.New(fault.Conflict, "the new version of %s has already been promoted", of).
 			WithHint("`supercluster history %s %s` lists earlier versions, and `supercluster rollback` restores one", of.Kind.Name(), of.Name)
 	case r.Promoted(), stop && !r.Running(), !stop && !promote && r.Running():
-		return w.txn(key.Tenant, record.ShardData, nil, []record.TxnOp{get(rolloutKey(key))}, nil), nil
+		op := w.txn(key.Tenant, record.ShardData, nil, []record.TxnOp{get(rolloutKey(key))}, nil)
+		guard(op.Txn, rolloutKey(key), r.ModifyRevision)
+		return op, nil
 	case stop:
 		return UpdateRolloutOp(v, r, r.Ended(pb.RolloutState_ROLLOUT_STATE_STOPPED, "stopped"+by), w)
 	}

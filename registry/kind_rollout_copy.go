@@ -24,7 +24,7 @@ func (r *RolloutView) Copies(original *RolloutView) bool {
 
 func (r *RolloutView) copied() *pb.RolloutRecord {
 	m := proto.CloneOf(r.Record)
-	m.Base = copiedBase
+	m.Base, m.Revision = copiedBase, r.Revision()
 	return m
 }
 

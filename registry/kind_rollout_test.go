@@ -23,21 +23,21 @@ func hashedBy(header string, plan *pb.Rollout) *pb.Resource {
 func TestRollout_LateDecisionIsRefused(t *testing.T) {
 	for _, plan := range []*pb.Rollout{nil, {}} {
 		s := memregion.New(t)
-		write := func(in *pb.Resource) {
-			op, _, err := registry.PutResourceOp(s.View(), in, registry.Condition{}, registry.Write{})
+		write := func(in *pb.Resource, expect uint64) {
+			op, _, err := registry.PutResourceOp(s.View(), in, registry.Condition{ExpectRevision: expect}, registry.Write{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			s.Do(op)
 		}
-		write(hashedBy("a", nil))
-		write(hashedBy("b", &pb.Rollout{}))
+		write(hashedBy("a", nil), 0)
+		write(hashedBy("b", &pb.Rollout{}), 0)
 		r := s.View().RunningRollouts()[0]
 		late, err := registry.UpdateRolloutOp(s.View(), r, r.Ended(pb.RolloutState_ROLLOUT_STATE_PROMOTED, ""), registry.Write{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		write(hashedBy("c", plan))
+		write(hashedBy("c", plan), r.Revision())
 		if err := registry.Outcome(late, s.Do(late)); !fault.Is(err, fault.Conflict) {
 			t.Errorf("got %v, want a conflict", err)
 		}

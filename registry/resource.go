@@ -327,7 +327,11 @@ func DeleteResourceOp(v *View, ref Ref, expect uint64, w Write) (record.Op, erro
 		}
 		then = append(then, removeRange(SecretValues(key)))
 	}
-	return w.txn(key.Tenant, record.ShardData, compare, then, otherwise), nil
+	op := w.txn(key.Tenant, record.ShardData, compare, then, otherwise)
+	if isTraffic(ref.Kind) {
+		err = protectPending(v, op.Txn, ref, key, Condition{ExpectRevision: expect, AtOnce: true}, false)
+	}
+	return op, err
 }
 
 // unconditional refuses a condition for an operation that has none.

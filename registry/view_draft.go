@@ -87,7 +87,7 @@ func (d *Draft) Put(x Item) (op record.Op, stored proto.Message, err error) {
 	if in, ok := x.Message.(*pb.Instance); ok {
 		op, stored, err = d.register(in)
 	} else {
-		c := Condition{AtOnce: d.atOnce, firstRoute: !d.atOnce && d.step.next.getsFirstRoute(x, d.together)}
+		c := Condition{AtOnce: d.atOnce, firstRoute: !d.atOnce && d.step.next.getsFirstRoute(x, d.together), committed: d.base}
 		op, stored, err = PutResourceOp(d.step.next, x.Resource(), c, d.write)
 		if err == nil {
 			err = KeepProtections(d.base, x, op.Txn)

@@ -46,7 +46,8 @@ func (e *Records) key(ctx context.Context, k registry.Ref) (record.Key, error) {
 }
 
 // History reads the kept versions of a record, newest first, as new as every write acknowledged before the call.
-func (e *Records) History(ctx context.Context, key registry.Ref, limit int) ([]record.Record, record.Freshness, error) {
+// Those of a traffic policy include the candidates of its rollouts.
+func (e *Records) History(ctx context.Context, key registry.Ref, limit int) ([]registry.Version, record.Freshness, error) {
 	storeKey, err := e.key(ctx, key)
 	if err != nil {
 		return nil, record.Freshness{}, err
@@ -58,7 +59,22 @@ func (e *Records) History(ctx context.Context, key registry.Ref, limit int) ([]r
 	if _, err := e.reads.cfg.Region.Linearize(ctx); err != nil {
 		return nil, record.Freshness{}, err
 	}
-	return e.reads.cfg.Region.History(ctx, storeKey, limit)
+	// The rollout is read first, so that a promotion between the two reads cannot hide a version.
+	var rollout []record.Record
+	if k, ok := registry.RolloutKeyOf(storeKey); ok {
+		if rollout, _, err = e.reads.cfg.Region.History(ctx, k, 0); err != nil {
+			return nil, record.Freshness{}, err
+		}
+	}
+	stored, fresh, err := e.reads.cfg.Region.History(ctx, storeKey, limit)
+	if err != nil {
+		return nil, fresh, err
+	}
+	all, err := registry.Versions(storeKey, stored, rollout)
+	if limit > 0 {
+		all = all[:min(limit, len(all))]
+	}
+	return all, fresh, err
 }
 
 // Config shows a record, and where it was written.

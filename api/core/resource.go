@@ -107,7 +107,9 @@ func (e *Records) List(ctx context.Context, c *Caller, l Listing, o *pb.ReadOpti
 }
 
 // Versions reads the kept versions of a record, newest first.
-func (e *Records) Versions(ctx context.Context, c *Caller, ref registry.Ref, limit int, o *pb.ReadOptions) (*Reading, *pb.ReadHeader, []record.Record, error) {
+func (e *Records) Versions(
+	ctx context.Context, c *Caller, ref registry.Ref, limit int, o *pb.ReadOptions,
+) (*Reading, *pb.ReadHeader, []registry.Version, error) {
 	if err := c.Decide(ListOne(ref)); err != nil {
 		return nil, nil, nil, err
 	}
@@ -191,7 +193,7 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 		_, err = write()
 	}
 	// These writes also fail if the part of the view that they copy has just changed.
-	guarded := staged || ref.Kind == record.KindTenant || ref.Kind == record.KindWebhook
+	guarded := registry.IsTrafficKind(ref.Kind) || ref.Kind == record.KindTenant || ref.Kind == record.KindWebhook
 	if fault.Is(err, fault.Exists) && !cond.CreateOnly || guarded && fault.Is(err, fault.Conflict) {
 		if err := w.reads.CatchUp(ctx); err != nil {
 			return out, err
@@ -263,7 +265,14 @@ func (w *Writes) Delete(ctx context.Context, c *Caller, ref registry.Ref, expect
 		return record.Result{}, err
 	}
 	with := withinTenant(ref, w.Of(ctx, c, o))
-	op, res, err := w.replace(ctx, c, access.VerbDelete, ref, func(v *registry.View) (record.Op, error) { return registry.DeleteResourceOp(v, ref, expect, with) })
+	build := func(v *registry.View) (record.Op, error) { return registry.DeleteResourceOp(v, ref, expect, with) }
+	op, res, err := w.replace(ctx, c, access.VerbDelete, ref, build)
+	if registry.IsTrafficKind(ref.Kind) && (fault.Is(err, fault.Conflict) || fault.Is(err, fault.Exists)) { // the rollout may have changed
+		if err := w.reads.CatchUp(ctx); err != nil {
+			return res, err
+		}
+		op, res, err = w.replace(ctx, c, access.VerbDelete, ref, build)
+	}
 	if err == nil && registry.Viewed(ref.Kind) {
 		w.Settle(ctx, op, res)
 	}

@@ -15,20 +15,20 @@ import (
 
 // Listed finds a kept version by the revision that the history shows of it: that of the region which wrote it. It looks in the history
 // and not in the past, because the versions of an entry outlive compaction.
-func (e *Records) Listed(ctx context.Context, key registry.Ref, revision uint64) (record.Record, error) {
+func (e *Records) Listed(ctx context.Context, key registry.Ref, revision uint64) (registry.Version, error) {
 	versions, _, err := e.History(ctx, key, 0)
 	if err != nil {
-		return record.Record{}, err
+		return registry.Version{}, err
 	}
 	found, err := e.versionAt(key, versions, revision)
 	switch {
 	case err != nil:
-		return record.Record{}, err
+		return registry.Version{}, err
 	case found == nil:
 		missing := fault.New(fault.NotFound, "%q has no retained version with revision %d", key.Name, revision).
 			WithHint("list the retained versions: %s", historyOf(key))
 		missing.Field = "to_revision"
-		return record.Record{}, missing
+		return registry.Version{}, missing
 	case found.Deleted:
 		return *found, fault.Field("to_revision", "revision %d deleted %q, so it has no content to restore", revision, key.Name)
 	}
@@ -45,14 +45,14 @@ func historyOf(key registry.Ref) string {
 
 // versionAt finds a version by its revision at the region that wrote it, else by that of this region; nil: there is none. An entry whose
 // home changed has versions of several regions, which count their revisions each by itself.
-func (e *Records) versionAt(key registry.Ref, versions []record.Record, revision uint64) (*record.Record, error) {
-	var found, here *record.Record
+func (e *Records) versionAt(key registry.Ref, versions []registry.Version, revision uint64) (*registry.Version, error) {
+	var found, here *registry.Version
 	for i := range versions {
 		v := &versions[i]
 		if v.ModifyRevision == revision {
 			here = v
 		}
-		if writtenRevision(v) != revision {
+		if writtenRevision(&v.Record) != revision {
 			continue
 		}
 		switch {
@@ -61,7 +61,7 @@ func (e *Records) versionAt(key registry.Ref, versions []record.Record, revision
 		case v.Origin.Home != found.Origin.Home && !v.Deleted:
 			view := e.reads.cfg.Views.View()
 			both := fault.New(fault.Conflict, "%q has two versions with revision %d, one from region %q and one from region %q", key.Name, revision,
-				view.RegionOf(found), view.RegionOf(v)).
+				view.RegionOf(&found.Record), view.RegionOf(&v.Record)).
 				WithHint("`%s -o yaml` shows both; put the version that you want to restore", historyOf(key))
 			both.Field = "to_revision"
 			return nil, both
@@ -84,7 +84,7 @@ func writtenRevision(v *record.Record) uint64 {
 // rollback has the home of an entry write the content of a version that this region lists.
 func (f *Forwards) rollback(ctx context.Context, c *Call, p *placed, home federation.Home, r *pb.RollbackConfigRequest) (any, error) {
 	ref := registry.NamespaceOf(r.GetTenant(), r.GetNamespace()).Config(r.GetName()).Ref()
-	return f.writeAgain(ctx, c, p, home, ref, r.GetToRevision(), r, func(old *record.Record) (any, error) {
+	return f.writeAgain(ctx, c, p, home, ref, r.GetToRevision(), r, func(old *registry.Version) (any, error) {
 		resp, err := f.hand(ctx, c, p, home, pb.ConfigService_PutConfig_FullMethodName, &pb.PutConfigRequest{
 			Config: &pb.Config{
 				Tenant: r.GetTenant(), Namespace: r.GetNamespace(), Name: r.GetName(), Value: old.Value, Format: pb.Format(old.Attributes.Format),
@@ -106,25 +106,27 @@ func (f *Forwards) rollbackResource(ctx context.Context, c *Call, p *placed, hom
 		return nil, err
 	}
 	ref := registry.RefTo(kind, r.GetTenant(), r.GetNamespace(), r.GetName())
-	return f.writeAgain(ctx, c, p, home, ref, r.GetToRevision(), r, func(old *record.Record) (any, error) {
-		in, err := registry.ResourceAnswer(nil, ref.NamespaceKey, nil, old)
+	return f.writeAgain(ctx, c, p, home, ref, r.GetToRevision(), r, func(old *registry.Version) (any, error) {
+		in, err := registry.ResourceAnswer(nil, ref.NamespaceKey, nil, &old.Record)
 		if err != nil {
 			return nil, err
 		}
-		resp, err := f.hand(ctx, c, p, home, pb.ResourceService_PutResource_FullMethodName,
-			&pb.PutResourceRequest{Resource: registry.Replacement(in), ExpectRevision: r.GetExpectRevision(), AtOnce: true, Options: r.GetOptions()})
+		resp, err := f.hand(ctx, c, p, home, pb.ResourceService_PutResource_FullMethodName, &pb.PutResourceRequest{
+			Resource: registry.Replacement(in), ExpectRevision: r.GetExpectRevision(), AtOnce: old.Candidate == nil, Options: r.GetOptions(),
+		})
 		if err != nil {
 			return nil, err
 		}
 		put := resp.(*pb.PutResourceResponse)
-		return &pb.RollbackResourceResponse{Header: put.GetHeader(), Resource: put.GetResource()}, nil
+		return &pb.RollbackResourceResponse{Header: put.GetHeader(), Resource: put.GetResource(), RollingOut: put.GetRollingOut()}, nil
 	})
 }
 
 // writeAgain has the home of a record write what a version says that this region lists. The home finds its own versions itself. One that
 // it has not, or no longer, it gets as a put: this region may have written it, and keeps what it copied by itself.
 func (f *Forwards) writeAgain(
-	ctx context.Context, c *Call, p *placed, home federation.Home, ref registry.Ref, revision uint64, r proto.Message, put func(old *record.Record) (any, error),
+	ctx context.Context, c *Call, p *placed, home federation.Home, ref registry.Ref, revision uint64, r proto.Message,
+	put func(old *registry.Version) (any, error),
 ) (any, error) {
 	old, err := f.records.Listed(ctx, ref, revision)
 	unlisted := fault.Is(err, fault.NotFound)
@@ -132,7 +134,7 @@ func (f *Forwards) writeAgain(
 		return nil, err
 	}
 	if !unlisted && ref.Kind != record.KindConfig {
-		in, err := registry.ResourceAnswer(nil, ref.NamespaceKey, nil, &old)
+		in, err := registry.ResourceAnswer(nil, ref.NamespaceKey, nil, &old.Record)
 		if err == nil {
 			err = mayImply(c.Caller, access.VerbPut, ref, contentOf(ref.Kind, in))
 		}

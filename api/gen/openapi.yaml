@@ -3961,7 +3961,8 @@ paths:
                 - ResourceService
             description: |-
                 RollbackResource writes a retained version as a new version, even if the resource has since
-                 been deleted. The write is validated like any other.
+                 been deleted. The write is validated like any other. A version of a policy that was never
+                 promoted starts a rollout.
             operationId: ResourceService_RollbackResource
             parameters:
                 - name: kind
@@ -9108,6 +9109,11 @@ components:
                     format: enum
                 options:
                     $ref: '#/components/schemas/WriteOptions'
+                expect_revision:
+                    type: string
+                    description: |-
+                        Rejects the request unless the new version has this revision. 0 skips the check. It is required
+                         to promote a version that somebody else wrote.
         ControlRolloutResponse:
             type: object
             properties:
@@ -15896,7 +15902,10 @@ components:
                     $ref: '#/components/schemas/Resource'
                 expect_revision:
                     type: string
-                    description: Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
+                    description: |-
+                        Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
+                         During the rollout of a policy, this must be the revision of the pending version, which the
+                         write then replaces. It can be omitted with `at_once`, or if the write repeats that version.
                 create_only:
                     type: boolean
                     description: Rejects the write if the resource exists.
@@ -16043,6 +16052,11 @@ components:
                     description: |-
                         The name or ID of a region that has taken over the secret. The secret becomes a copy from that
                          region. It also requires the verb `delete`, and cannot be combined with another change.
+                merge_inactive:
+                    type: boolean
+                    description: |-
+                        With `merge`: keeps the fields of the current version even if it is deleted or has expired. That
+                         version stays unreadable. Cannot be combined with `merge_json`.
         PutSecretResponse:
             type: object
             properties:
@@ -17169,6 +17183,12 @@ components:
                 deleted:
                     type: boolean
                     description: The version records a deletion. `resource` contains only the names, revisions and author.
+                candidate:
+                    type: integer
+                    description: |-
+                        Set for a version of a policy that was written for a rollout and has not been promoted. Only
+                         the region that ran the rollout lists such versions.
+                    format: enum
             description: ResourceVersion is a retained version of a resource.
         ResponseSummary:
             type: object
@@ -17531,6 +17551,9 @@ components:
                     items:
                         type: string
                     description: Warnings as in PutResourceResponse.
+                rolling_out:
+                    type: boolean
+                    description: True if the version was never promoted, so that the write started a rollout.
         RollbackSecretRequest:
             type: object
             properties:
@@ -17655,6 +17678,11 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Resource'
                     description: The new version and its author. Set only if the request specifies the policy.
+                revision:
+                    type: string
+                    description: |-
+                        The revision at which the new version was written. It identifies the version in the policy's
+                         history and in `expect_revision`.
             description: RolloutStatus describes the latest rollout of a policy.
         RotateMeshCARequest:
             type: object

@@ -195,14 +195,15 @@ func (s configService) ListConfigHistory(ctx context.Context, req *pb.ListConfig
 			return nil, fault.New(fault.TooLarge, "the combined size of the versions of %q exceeds %s", req.GetName(), fault.Size(maxAnswer)).
 				WithHint("use page_size to paginate, limit to request fewer versions, or keys_only to omit the values")
 		}
-		resp.Versions = append(resp.Versions, &pb.ConfigVersion{Config: configEntry(h.reading, ns, version, req.GetKeysOnly()), Deleted: version.Deleted})
+		entry := configEntry(h.reading, ns, version.Record, req.GetKeysOnly())
+		resp.Versions = append(resp.Versions, &pb.ConfigVersion{Config: entry, Deleted: version.Deleted})
 	}
 	return resp, nil
 }
 
 func (s configService) RollbackConfig(ctx context.Context, req *pb.RollbackConfigRequest) (*pb.RollbackConfigResponse, error) {
 	ref := registry.RefTo(record.KindConfig, req.GetTenant(), req.GetNamespace(), req.GetName())
-	old, err := resourceService{api: s.api}.version(ctx, ref, req.GetToRevision())
+	old, _, err := resourceService{api: s.api}.version(ctx, ref, req.GetToRevision())
 	if err != nil {
 		return nil, err
 	}

@@ -119,7 +119,7 @@ type historyRequest interface {
 type history struct {
 	reading  *core.Reading
 	header   *pb.ReadHeader
-	versions []record.Record
+	versions []registry.Version
 	page     page
 	// paged is false for clients that did not ask for pages, and would not see that one ends early.
 	paged bool
@@ -136,7 +136,7 @@ func (api *API) history(ctx context.Context, ref registry.Ref, req historyReques
 	}
 	h.reading, h.header, h.versions, err = api.core.Records.Versions(ctx, core.CallFrom(ctx).Caller, ref, read, req.GetRead())
 	if h.page.revision > 0 {
-		h.versions = slices.DeleteFunc(h.versions, func(v record.Record) bool { return v.ModifyRevision >= h.page.revision })
+		h.versions = slices.DeleteFunc(h.versions, func(v registry.Version) bool { return v.ModifyRevision >= h.page.revision })
 	}
 	if limit > 0 {
 		h.versions = h.versions[:min(limit, len(h.versions))]

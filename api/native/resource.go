@@ -48,11 +48,16 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 	resp.Warnings = append(resp.Warnings, r.api.scheduleWarnings(ctx, answer.GetBackupSchedule())...)
 	resp.Warnings = append(resp.Warnings, r.api.versionWarner(ctx, v)(answer)...)
 	resp.Warnings = append(resp.Warnings, ir.ReconnectWarnings(before, v, ref)...)
-	resp.RollingOut = !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil // it is not stored yet
+	resp.RollingOut = rollsOut(cond, answer)
 	if resp.GetRollingOut() && v.WrittenAt(ref) == 0 {
 		resp.Warnings = append(resp.Warnings, firstRolloutWarning)
 	}
 	return resp, nil
+}
+
+// rollsOut reports whether a result of put is the candidate of a rollout, and so is not stored yet.
+func rollsOut(cond registry.Condition, answer *pb.Resource) bool {
+	return !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil
 }
 
 // put writes a resource and gives it as it is stored; a config entry without its value.
@@ -208,7 +213,7 @@ func (r resourceService) ListResourceHistory(ctx context.Context, req *pb.ListRe
 	resp := &pb.ListResourceHistoryResponse{Header: h.header}
 	left := maxAnswer
 	for i := range h.versions {
-		answer, err := r.answer(h.reading, ref, &h.versions[i])
+		answer, err := r.answer(h.reading, ref, &h.versions[i].Record)
 		if err != nil {
 			return nil, err
 		}
@@ -220,7 +225,8 @@ func (r resourceService) ListResourceHistory(ctx context.Context, req *pb.ListRe
 			return nil, fault.New(fault.TooLarge, "the combined size of the versions of %s exceeds %s", ref, fault.Size(maxAnswer)).
 				WithHint("use page_size to paginate, or limit to request fewer versions")
 		}
-		resp.Versions = append(resp.Versions, &pb.ResourceVersion{Resource: answer, Deleted: h.versions[i].Deleted})
+		version := &pb.ResourceVersion{Resource: answer, Deleted: h.versions[i].Deleted, Candidate: h.versions[i].Candidate}
+		resp.Versions = append(resp.Versions, version)
 	}
 	return resp, nil
 }
@@ -230,34 +236,37 @@ func (r resourceService) RollbackResource(ctx context.Context, req *pb.RollbackR
 	if err != nil {
 		return nil, err
 	}
-	in, err := r.version(ctx, ref, req.GetToRevision())
+	in, candidate, err := r.version(ctx, ref, req.GetToRevision())
 	if err != nil {
 		return nil, err
 	}
 	dropped, before := r.api.placementWarnings(ctx, ref, in), r.api.cfg.Views.View()
-	cond := registry.Condition{ExpectRevision: req.GetExpectRevision(), AtOnce: true}
+	cond := registry.Condition{ExpectRevision: req.GetExpectRevision(), AtOnce: !candidate} // a candidate has never passed its steps
 	header, answer, err := r.put(ctx, ref, registry.Replacement(in), cond, req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err
 	}
 	dropped = append(dropped, ir.ReconnectWarnings(before, r.api.cfg.Views.View(), ref)...)
-	return &pb.RollbackResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, r.api.warningsOf(ctx, r.api.cfg.Views.View(), answer)...)}, nil
+	dropped = append(dropped, r.api.warningsOf(ctx, r.api.cfg.Views.View(), answer)...)
+	return &pb.RollbackResourceResponse{Header: header, Resource: answer, Warnings: dropped, RollingOut: rollsOut(cond, answer)}, nil
 }
 
-// version gives a kept version of a record as it was written, to whoever may read and write the record.
-func (r resourceService) version(ctx context.Context, ref registry.Ref, revision uint64) (*pb.Resource, error) {
+// version gives a kept version of a record as it was written, to whoever may read and write the record. It also reports
+// whether the version is a candidate that was never promoted.
+func (r resourceService) version(ctx context.Context, ref registry.Ref, revision uint64) (*pb.Resource, bool, error) {
 	if err := core.CallFrom(ctx).DecideAll([]access.Request{core.About(access.VerbPut, ref), core.About(access.VerbGet, ref)}); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if ref.Kind == record.KindSecret {
-		return nil, fault.Field("kind", "the revisions of a secret do not contain its values, so this call cannot roll it back").
+		return nil, false, fault.Field("kind", "the revisions of a secret do not contain its values, so this call cannot roll it back").
 			WithHint("restore a value with `supercluster secret rollback`, or settings with `supercluster get secret NAME --revision N` and `supercluster apply`")
 	}
 	old, err := r.api.core.Records.Listed(ctx, ref, revision)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return registry.ResourceAnswer(nil, ref.NamespaceKey, nil, &old)
+	in, err := registry.ResourceAnswer(nil, ref.NamespaceKey, nil, &old.Record)
+	return in, old.Candidate != nil, err
 }
 
 // records returns the records for a read, with or without overrides.

@@ -111,7 +111,7 @@ func (x rolloutService) ControlRollout(ctx context.Context, req *pb.ControlRollo
 	}
 	with := x.api.core.Writes.Of(ctx, c, req.GetOptions())
 	res, err := x.api.core.Writes.Rewrite(ctx, core.Replacing(c, access.VerbPut, func(v *registry.View) (record.Op, error) {
-		return registry.ControlRolloutOp(v, ref, req.GetAction(), with)
+		return registry.ControlRolloutOp(v, ref, req.GetAction(), req.GetExpectRevision(), with)
 	}, ref))
 	if err != nil {
 		return nil, err

@@ -182,7 +182,7 @@ var kinds = [...]KindRow{
 	KindLimit:       {"limit", "limits", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects, Unheld},
 	KindAccess:      {"access", "access", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Protects, Unheld},
 	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral, Unheld},
-	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, 0, LevelKinds, Neutral, Unheld},
+	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, LevelSafeDefaults, LevelKinds, Neutral, Unheld},
 
 	KindDropped:        {"dropped", "dropped", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral, Unheld},
 	KindSuperseded:     {"superseded", "superseded", ScopeRegion, ClassConfig, 0, LevelAdoption, Neutral, Unheld},

@@ -5,6 +5,7 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"testing"
 	"time"
 
@@ -15,6 +16,16 @@ import (
 // accessPolicy allows one method for the route `all`.
 func accessPolicy(method, rollout string) string {
 	return fmt.Sprintf("{kind: access, name: all, target: {kind: route, name: all}, allow: [{methods: [%s]}], rollout: %s}", method, rollout)
+}
+
+// promote promotes the new version of the access policy `all`, which another region may have written.
+func (r meshRegion) promote() {
+	r.t.Helper()
+	revision := regexp.MustCompile(`(?m)^access .* (\d+)$`).FindStringSubmatch(r.do("rollout status access all"))
+	if revision == nil {
+		r.t.Fatal("the status has no revision")
+	}
+	r.do("rollout promote access all --if-revision %s", revision[1])
 }
 
 // edge starts an Envoy that gets requests until the test ends.
@@ -92,7 +103,8 @@ func TestSurvival_RolloutCommandsAndTheSetting(t *testing.T) {
 	dc1.apply("%s", accessPolicy("GET", "{}"))
 	dc2.rejects(enableSurvival+" --dry-run", running)
 	dc2.rejects(enableSurvival, running)
-	dc2.do("rollout promote access all")
+	dc2.rejects("rollout promote access all", "--if-revision")
+	dc2.promote()
 	dc2.succeeds(enableSurvival)
 
 	dc2.checkInput("{kind: route, name: new, hosts: [new.example], answer: {status: 200}}\n---\n"+
@@ -106,6 +118,8 @@ func TestSurvival_RolloutCommandsAndTheSetting(t *testing.T) {
 		r.shows("rollout status", "does not apply to any connected Envoy")
 		r.checkInput("", "rollout status access all -o json", true, "PUT")
 		r.omits("get access all --level home -o json", "PUT")
+		r.checkInput(accessPolicy("POST", "{}"), "apply -f -", false, "has a pending version")
+		r.checkInput("", "diff access all --level home", true, "(pending)")
 	}
 	dc1.shows("traffic status", "rolling-out")
 	dc1.rejects("rollout stop access all --no-forward", "group-")
@@ -114,7 +128,7 @@ func TestSurvival_RolloutCommandsAndTheSetting(t *testing.T) {
 	dc3.do("rollout stop access all")
 	dc1.shows("traffic status", "rolled-back")
 	dc2.do("rollout retry access all")
-	dc1.do("rollout promote access all")
+	dc1.promote()
 	dc3.shows("get access all -o yaml", "PUT")
 	dc1.awaitNoRollouts()
 

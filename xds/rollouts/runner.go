@@ -200,7 +200,8 @@ func (s *source) write(ctx context.Context, next *pb.RolloutRecord) error {
 	res, err := s.store.Propose(ctx, op)
 	if full := res.Status == record.StatusNoSpace || res.Status == record.StatusQuota; full && next.GetState() == pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK {
 		// The store still takes deletes. The canaries must lose the candidate, even if only the log keeps the reason.
-		if op, err = registry.ControlRolloutOp(v, r.Policy(), pb.RolloutAction_ROLLOUT_ACTION_DISCARD, registry.Write{Writer: by}); err == nil {
+		op, err = registry.ControlRolloutOp(v, r.Policy(), pb.RolloutAction_ROLLOUT_ACTION_DISCARD, r.Revision(), registry.Write{Writer: by})
+		if err == nil {
 			res, err = s.store.Propose(ctx, op)
 		}
 	}

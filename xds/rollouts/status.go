@@ -22,6 +22,7 @@ func (u *Runner) Status(ctx context.Context, r *registry.RolloutView) *pb.Rollou
 	if leader == "" || ask(ctx, u.cfg.Region, leader, MethodStatus, r.Key(), theirs) != nil {
 		own.State, own.Reason = pb.RolloutState_ROLLOUT_STATE_WAITING, "the leader of the region is not responding"
 	} else if theirs.GetId() == own.GetId() {
+		theirs.Revision = own.GetRevision()
 		return theirs
 	}
 	return own
@@ -31,7 +32,7 @@ func storedStatus(r *registry.RolloutView) *pb.RolloutStatus {
 	m := r.Record
 	return &pb.RolloutStatus{
 		Kind: r.Policy().Kind.Name(), Name: r.Policy().Name, Id: m.GetId(), State: m.GetState(), Step: m.GetStep(), Steps: r.Plan().Steps,
-		Reason: m.GetReason(), Progress: m.GetProgress(), Since: m.GetSince(),
+		Reason: m.GetReason(), Progress: m.GetProgress(), Since: m.GetSince(), Revision: r.Revision(),
 	}
 }
 

@@ -53,7 +53,9 @@ func applyDocuments(ctx context.Context, home Region) error {
 			return err
 		}
 		comment, _, _ := strings.Cut(string(text), "\n")
-		if err := apply(ctx, home, strings.TrimPrefix(comment, "# "), string(text)); err != nil {
+		// After an interrupted start, the rollout may be running already, and would reject the first version of its policy.
+		atOnce := fmt.Sprint("--at-once=", !strings.Contains(name, "rollout"))
+		if err := apply(ctx, home, strings.TrimPrefix(comment, "# "), string(text), atOnce); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -71,8 +73,8 @@ func register(ctx context.Context, r Region, backends []*backend) error {
 	return apply(ctx, r, "Start the demo", string(text))
 }
 
-func apply(ctx context.Context, r Region, message, text string) error {
-	return command(ctx, r, text, "apply", "--file", "-", "--message", message)
+func apply(ctx context.Context, r Region, message, text string, flags ...string) error {
+	return command(ctx, r, text, append([]string{"apply", "--file", "-", "--message", message}, flags...)...)
 }
 
 // command runs the CLI in this process, with a text as its input. The empty environment keeps the

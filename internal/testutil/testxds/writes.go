@@ -68,10 +68,15 @@ func (r *Registry) Attach(t *testing.T, kind pb.TargetKind, name string, policy 
 	}
 }
 
-// Policy writes a traffic policy.
+// Policy writes a traffic policy, in place of its pending version if it has one.
 func (r *Registry) Policy(t TB, in *pb.Resource) {
 	t.Helper()
-	op, _, err := registry.PutResourceOp(r.View(), in, registry.Condition{}, registry.Write{})
+	var c registry.Condition
+	ref, _ := registry.ResourceRef(in) // PutResourceOp reports the error
+	if rollout, ok := r.View().Rollout(ref); ok && rollout.Running() {
+		c.ExpectRevision = rollout.Revision()
+	}
+	op, _, err := registry.PutResourceOp(r.View(), in, c, registry.Write{})
 	r.Write(t, op, err)
 }
 

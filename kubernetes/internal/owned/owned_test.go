@@ -382,11 +382,14 @@ func testRollout(f *fixture) {
 	f.settled("Written", staged)
 
 	next := f.policy("p", "a", `"status": 500, "rollout": {}`)
-	f.sync("RollingOut", "put p", next)
+	f.sync("RollingOut", "put p", f.policy("p", "a", `"status": 502, "rollout": {}`))
+	f.clock = f.clock.Add(retryInterval)
+	f.sync("RollingOut", "any", next)
 	control(pb.RolloutAction_ROLLOUT_ACTION_STOP)
 	f.settled("Rejected", next)
 	f.sync("Written", "put p", staged)
-	f.sync("RollingOut", "put first, delete p", f.policy("first", "b", `"status": 500, "rollout": {}`))
+	f.sync("RollingOut", "put p", f.policy("p", "a", `"status": 501, "rollout": {}`))
+	f.sync("RollingOut", "any", f.policy("first", "b", `"status": 500, "rollout": {}`))
 	f.sync("", "delete first")
 }
 

@@ -61,8 +61,13 @@ func (p *pass) delete(ctx context.Context, x *item) outcome {
 			return p.afterRollout(ctx, x)
 		}
 	}
-	response, err := p.resources.DeleteResource(ctx, &pb.DeleteResourceRequest{
-		Kind: x.kind.Name(), Tenant: p.config.Tenant, Namespace: p.config.Namespace, Name: x.name, ExpectRevision: revision, Options: p.options(""),
+	var response *pb.DeleteResourceResponse
+	err := p.overPending(ctx, x, revision, func(expect uint64) (err error) {
+		response, err = p.resources.DeleteResource(ctx, &pb.DeleteResourceRequest{
+			Kind: x.kind.Name(), Tenant: p.config.Tenant, Namespace: p.config.Namespace, Name: x.name,
+			ExpectRevision: expect, Options: p.options(""),
+		})
+		return err
 	})
 	if err != nil {
 		return p.explain(ctx, x, revision, err)

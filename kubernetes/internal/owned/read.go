@@ -188,6 +188,9 @@ func (s *Set) findMark(ctx context.Context, k key, e *entry, read *pb.ReadOption
 			if v.GetDeleted() {
 				return nil
 			}
+			if v.Candidate != nil {
+				continue
+			}
 			if e.owner, e.secrets = markOf(v.GetResource()); e.owner != "" {
 				return nil
 			}

@@ -176,8 +176,12 @@ func (p *pass) put(ctx context.Context, x *item) outcome {
 			return o
 		}
 	}
-	response, err := p.resources.PutResource(ctx, &pb.PutResourceRequest{
-		Resource: registry.Replacement(x.Resource), ExpectRevision: old.revision, CreateOnly: !old.exists(), Options: p.options(x.Secrets),
+	var response *pb.PutResourceResponse
+	err := p.overPending(ctx, x, old.revision, func(expect uint64) (err error) {
+		response, err = p.resources.PutResource(ctx, &pb.PutResourceRequest{
+			Resource: registry.Replacement(x.Resource), ExpectRevision: expect, CreateOnly: expect == 0, Options: p.options(x.Secrets),
+		})
+		return err
 	})
 	switch {
 	case err != nil:

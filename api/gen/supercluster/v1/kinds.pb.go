@@ -27,6 +27,66 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// CandidateState is the state of a version of a policy that has not been promoted.
+type CandidateState int32
+
+const (
+	CandidateState_CANDIDATE_STATE_UNSPECIFIED CandidateState = 0
+	// Its rollout is running.
+	CandidateState_CANDIDATE_STATE_PENDING CandidateState = 1
+	// Its rollout was rolled back automatically.
+	CandidateState_CANDIDATE_STATE_ROLLED_BACK CandidateState = 2
+	// A user stopped its rollout.
+	CandidateState_CANDIDATE_STATE_STOPPED CandidateState = 3
+	// It was replaced or discarded while its rollout was running.
+	CandidateState_CANDIDATE_STATE_DISCARDED CandidateState = 4
+)
+
+// Enum value maps for CandidateState.
+var (
+	CandidateState_name = map[int32]string{
+		0: "CANDIDATE_STATE_UNSPECIFIED",
+		1: "CANDIDATE_STATE_PENDING",
+		2: "CANDIDATE_STATE_ROLLED_BACK",
+		3: "CANDIDATE_STATE_STOPPED",
+		4: "CANDIDATE_STATE_DISCARDED",
+	}
+	CandidateState_value = map[string]int32{
+		"CANDIDATE_STATE_UNSPECIFIED": 0,
+		"CANDIDATE_STATE_PENDING":     1,
+		"CANDIDATE_STATE_ROLLED_BACK": 2,
+		"CANDIDATE_STATE_STOPPED":     3,
+		"CANDIDATE_STATE_DISCARDED":   4,
+	}
+)
+
+func (x CandidateState) Enum() *CandidateState {
+	p := new(CandidateState)
+	*p = x
+	return p
+}
+
+func (x CandidateState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CandidateState) Descriptor() protoreflect.EnumDescriptor {
+	return file_supercluster_v1_kinds_proto_enumTypes[0].Descriptor()
+}
+
+func (CandidateState) Type() protoreflect.EnumType {
+	return &file_supercluster_v1_kinds_proto_enumTypes[0]
+}
+
+func (x CandidateState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CandidateState.Descriptor instead.
+func (CandidateState) EnumDescriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{0}
+}
+
 // Resource holds a resource of any kind and the details of its last write.
 type Resource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -573,6 +633,8 @@ type PutResourceRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource *Resource              `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	// Rejects the request unless the resource is at this revision (its ETag). 0 skips the check.
+	// During the rollout of a policy, this must be the revision of the pending version, which the
+	// write then replaces. It can be omitted with `at_once`, or if the write repeats that version.
 	ExpectRevision uint64 `protobuf:"varint,2,opt,name=expect_revision,json=expectRevision,proto3" json:"expect_revision,omitempty"`
 	// Rejects the write if the resource exists.
 	CreateOnly bool          `protobuf:"varint,3,opt,name=create_only,json=createOnly,proto3" json:"create_only,omitempty"`
@@ -1831,7 +1893,10 @@ type ResourceVersion struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource *Resource              `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	// The version records a deletion. `resource` contains only the names, revisions and author.
-	Deleted       bool `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Deleted bool `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// Set for a version of a policy that was written for a rollout and has not been promoted. Only
+	// the region that ran the rollout lists such versions.
+	Candidate     *CandidateState `protobuf:"varint,3,opt,name=candidate,proto3,enum=supercluster.v1.CandidateState,oneof" json:"candidate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1878,6 +1943,13 @@ func (x *ResourceVersion) GetDeleted() bool {
 		return x.Deleted
 	}
 	return false
+}
+
+func (x *ResourceVersion) GetCandidate() CandidateState {
+	if x != nil && x.Candidate != nil {
+		return *x.Candidate
+	}
+	return CandidateState_CANDIDATE_STATE_UNSPECIFIED
 }
 
 type ListResourceHistoryResponse struct {
@@ -2050,7 +2122,9 @@ type RollbackResourceResponse struct {
 	Header   *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Resource *Resource              `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
 	// Warnings as in PutResourceResponse.
-	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// True if the version was never promoted, so that the write started a rollout.
+	RollingOut    bool `protobuf:"varint,4,opt,name=rolling_out,json=rollingOut,proto3" json:"rolling_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2104,6 +2178,13 @@ func (x *RollbackResourceResponse) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *RollbackResourceResponse) GetRollingOut() bool {
+	if x != nil {
+		return x.RollingOut
+	}
+	return false
 }
 
 // WatchResourcesRequest corresponds to WatchRequest.
@@ -2451,10 +2532,13 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x04read\x18\x06 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
 	"\tpage_size\x18\a \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
 	"\n" +
-	"page_token\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"b\n" +
+	"page_token\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"\xb4\x01\n" +
 	"\x0fResourceVersion\x125\n" +
 	"\bresource\x18\x01 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\x12\x18\n" +
-	"\adeleted\x18\x02 \x01(\bR\adeleted\"\xb8\x01\n" +
+	"\adeleted\x18\x02 \x01(\bR\adeleted\x12B\n" +
+	"\tcandidate\x18\x03 \x01(\x0e2\x1f.supercluster.v1.CandidateStateH\x00R\tcandidate\x88\x01\x01B\f\n" +
+	"\n" +
+	"_candidate\"\xb8\x01\n" +
 	"\x1bListResourceHistoryResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12<\n" +
 	"\bversions\x18\x02 \x03(\v2 .supercluster.v1.ResourceVersionR\bversions\x12&\n" +
@@ -2469,11 +2553,13 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"toRevision\x12'\n" +
 	"\x0fexpect_revision\x18\x06 \x01(\x04R\x0eexpectRevision\x127\n" +
 	"\aoptions\x18\a \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x14\n" +
-	"\x05force\x18\b \x01(\bR\x05force\"\xa3\x01\n" +
+	"\x05force\x18\b \x01(\bR\x05force\"\xc4\x01\n" +
 	"\x18RollbackResourceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x125\n" +
 	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xf5\x02\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x1f\n" +
+	"\vrolling_out\x18\x04 \x01(\bR\n" +
+	"rollingOut\"\xf5\x02\n" +
 	"\x15WatchResourcesRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -2490,7 +2576,13 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\bprogress\x18\x03 \x01(\bR\bprogress\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x129\n" +
-	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources2\x85\n" +
+	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xab\x01\n" +
+	"\x0eCandidateState\x12\x1f\n" +
+	"\x1bCANDIDATE_STATE_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x17CANDIDATE_STATE_PENDING\x10\x01\x12\x1f\n" +
+	"\x1bCANDIDATE_STATE_ROLLED_BACK\x10\x02\x12\x1b\n" +
+	"\x17CANDIDATE_STATE_STOPPED\x10\x03\x12\x1d\n" +
+	"\x19CANDIDATE_STATE_DISCARDED\x10\x042\x85\n" +
 	"\n" +
 	"\x0fResourceService\x12v\n" +
 	"\vPutResource\x12#.supercluster.v1.PutResourceRequest\x1a$.supercluster.v1.PutResourceResponse\"\x1c\x82\xd3\xe4\x93\x02\x16:\x01*\x1a\x11/api/v1/resources\x12\x84\x01\n" +
@@ -2517,156 +2609,159 @@ func file_supercluster_v1_kinds_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_kinds_proto_rawDescData
 }
 
+var file_supercluster_v1_kinds_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_supercluster_v1_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_supercluster_v1_kinds_proto_goTypes = []any{
-	(*Resource)(nil),                    // 0: supercluster.v1.Resource
-	(*PutResourceRequest)(nil),          // 1: supercluster.v1.PutResourceRequest
-	(*PutResourceResponse)(nil),         // 2: supercluster.v1.PutResourceResponse
-	(*Document)(nil),                    // 3: supercluster.v1.Document
-	(*CheckResourcesRequest)(nil),       // 4: supercluster.v1.CheckResourcesRequest
-	(*CheckResourcesResponse)(nil),      // 5: supercluster.v1.CheckResourcesResponse
-	(*DocumentCheck)(nil),               // 6: supercluster.v1.DocumentCheck
-	(*DocumentError)(nil),               // 7: supercluster.v1.DocumentError
-	(*ApplyStep)(nil),                   // 8: supercluster.v1.ApplyStep
-	(*ApplyResourcesRequest)(nil),       // 9: supercluster.v1.ApplyResourcesRequest
-	(*ApplyResourcesResponse)(nil),      // 10: supercluster.v1.ApplyResourcesResponse
-	(*GetResourceRequest)(nil),          // 11: supercluster.v1.GetResourceRequest
-	(*GetResourceResponse)(nil),         // 12: supercluster.v1.GetResourceResponse
-	(*ListResourcesRequest)(nil),        // 13: supercluster.v1.ListResourcesRequest
-	(*ListResourcesResponse)(nil),       // 14: supercluster.v1.ListResourcesResponse
-	(*DeleteResourceRequest)(nil),       // 15: supercluster.v1.DeleteResourceRequest
-	(*DeleteResourceResponse)(nil),      // 16: supercluster.v1.DeleteResourceResponse
-	(*ListResourceHistoryRequest)(nil),  // 17: supercluster.v1.ListResourceHistoryRequest
-	(*ResourceVersion)(nil),             // 18: supercluster.v1.ResourceVersion
-	(*ListResourceHistoryResponse)(nil), // 19: supercluster.v1.ListResourceHistoryResponse
-	(*RollbackResourceRequest)(nil),     // 20: supercluster.v1.RollbackResourceRequest
-	(*RollbackResourceResponse)(nil),    // 21: supercluster.v1.RollbackResourceResponse
-	(*WatchResourcesRequest)(nil),       // 22: supercluster.v1.WatchResourcesRequest
-	(*WatchResourcesResponse)(nil),      // 23: supercluster.v1.WatchResourcesResponse
-	(*Service)(nil),                     // 24: supercluster.v1.Service
-	(*Route)(nil),                       // 25: supercluster.v1.Route
-	(*Config)(nil),                      // 26: supercluster.v1.Config
-	(*Schema)(nil),                      // 27: supercluster.v1.Schema
-	(*Tenant)(nil),                      // 28: supercluster.v1.Tenant
-	(*Namespace)(nil),                   // 29: supercluster.v1.Namespace
-	(*Placement)(nil),                   // 30: supercluster.v1.Placement
-	(*BackupSchedule)(nil),              // 31: supercluster.v1.BackupSchedule
-	(*Fault)(nil),                       // 32: supercluster.v1.Fault
-	(*Resilience)(nil),                  // 33: supercluster.v1.Resilience
-	(*Transform)(nil),                   // 34: supercluster.v1.Transform
-	(*Gateway)(nil),                     // 35: supercluster.v1.Gateway
-	(*TLSCertificate)(nil),              // 36: supercluster.v1.TLSCertificate
-	(*Telemetry)(nil),                   // 37: supercluster.v1.Telemetry
-	(*Waf)(nil),                         // 38: supercluster.v1.Waf
-	(*Limit)(nil),                       // 39: supercluster.v1.Limit
-	(*Access)(nil),                      // 40: supercluster.v1.Access
-	(*Consumer)(nil),                    // 41: supercluster.v1.Consumer
-	(*Role)(nil),                        // 42: supercluster.v1.Role
-	(*Binding)(nil),                     // 43: supercluster.v1.Binding
-	(*Webhook)(nil),                     // 44: supercluster.v1.Webhook
-	(*Flag)(nil),                        // 45: supercluster.v1.Flag
-	(*Secret)(nil),                      // 46: supercluster.v1.Secret
-	(*Intention)(nil),                   // 47: supercluster.v1.Intention
-	(*MeshPolicy)(nil),                  // 48: supercluster.v1.MeshPolicy
-	(*Discovery)(nil),                   // 49: supercluster.v1.Discovery
-	(*FailoverPolicy)(nil),              // 50: supercluster.v1.FailoverPolicy
-	(*Frontend)(nil),                    // 51: supercluster.v1.Frontend
-	(*timestamppb.Timestamp)(nil),       // 52: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                // 53: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                 // 54: supercluster.v1.WriteHeader
-	(*Instance)(nil),                    // 55: supercluster.v1.Instance
-	(*ReadOptions)(nil),                 // 56: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                  // 57: supercluster.v1.ReadHeader
-	(*durationpb.Duration)(nil),         // 58: google.protobuf.Duration
-	(*Event)(nil),                       // 59: supercluster.v1.Event
-	(*SourcePosition)(nil),              // 60: supercluster.v1.SourcePosition
+	(CandidateState)(0),                 // 0: supercluster.v1.CandidateState
+	(*Resource)(nil),                    // 1: supercluster.v1.Resource
+	(*PutResourceRequest)(nil),          // 2: supercluster.v1.PutResourceRequest
+	(*PutResourceResponse)(nil),         // 3: supercluster.v1.PutResourceResponse
+	(*Document)(nil),                    // 4: supercluster.v1.Document
+	(*CheckResourcesRequest)(nil),       // 5: supercluster.v1.CheckResourcesRequest
+	(*CheckResourcesResponse)(nil),      // 6: supercluster.v1.CheckResourcesResponse
+	(*DocumentCheck)(nil),               // 7: supercluster.v1.DocumentCheck
+	(*DocumentError)(nil),               // 8: supercluster.v1.DocumentError
+	(*ApplyStep)(nil),                   // 9: supercluster.v1.ApplyStep
+	(*ApplyResourcesRequest)(nil),       // 10: supercluster.v1.ApplyResourcesRequest
+	(*ApplyResourcesResponse)(nil),      // 11: supercluster.v1.ApplyResourcesResponse
+	(*GetResourceRequest)(nil),          // 12: supercluster.v1.GetResourceRequest
+	(*GetResourceResponse)(nil),         // 13: supercluster.v1.GetResourceResponse
+	(*ListResourcesRequest)(nil),        // 14: supercluster.v1.ListResourcesRequest
+	(*ListResourcesResponse)(nil),       // 15: supercluster.v1.ListResourcesResponse
+	(*DeleteResourceRequest)(nil),       // 16: supercluster.v1.DeleteResourceRequest
+	(*DeleteResourceResponse)(nil),      // 17: supercluster.v1.DeleteResourceResponse
+	(*ListResourceHistoryRequest)(nil),  // 18: supercluster.v1.ListResourceHistoryRequest
+	(*ResourceVersion)(nil),             // 19: supercluster.v1.ResourceVersion
+	(*ListResourceHistoryResponse)(nil), // 20: supercluster.v1.ListResourceHistoryResponse
+	(*RollbackResourceRequest)(nil),     // 21: supercluster.v1.RollbackResourceRequest
+	(*RollbackResourceResponse)(nil),    // 22: supercluster.v1.RollbackResourceResponse
+	(*WatchResourcesRequest)(nil),       // 23: supercluster.v1.WatchResourcesRequest
+	(*WatchResourcesResponse)(nil),      // 24: supercluster.v1.WatchResourcesResponse
+	(*Service)(nil),                     // 25: supercluster.v1.Service
+	(*Route)(nil),                       // 26: supercluster.v1.Route
+	(*Config)(nil),                      // 27: supercluster.v1.Config
+	(*Schema)(nil),                      // 28: supercluster.v1.Schema
+	(*Tenant)(nil),                      // 29: supercluster.v1.Tenant
+	(*Namespace)(nil),                   // 30: supercluster.v1.Namespace
+	(*Placement)(nil),                   // 31: supercluster.v1.Placement
+	(*BackupSchedule)(nil),              // 32: supercluster.v1.BackupSchedule
+	(*Fault)(nil),                       // 33: supercluster.v1.Fault
+	(*Resilience)(nil),                  // 34: supercluster.v1.Resilience
+	(*Transform)(nil),                   // 35: supercluster.v1.Transform
+	(*Gateway)(nil),                     // 36: supercluster.v1.Gateway
+	(*TLSCertificate)(nil),              // 37: supercluster.v1.TLSCertificate
+	(*Telemetry)(nil),                   // 38: supercluster.v1.Telemetry
+	(*Waf)(nil),                         // 39: supercluster.v1.Waf
+	(*Limit)(nil),                       // 40: supercluster.v1.Limit
+	(*Access)(nil),                      // 41: supercluster.v1.Access
+	(*Consumer)(nil),                    // 42: supercluster.v1.Consumer
+	(*Role)(nil),                        // 43: supercluster.v1.Role
+	(*Binding)(nil),                     // 44: supercluster.v1.Binding
+	(*Webhook)(nil),                     // 45: supercluster.v1.Webhook
+	(*Flag)(nil),                        // 46: supercluster.v1.Flag
+	(*Secret)(nil),                      // 47: supercluster.v1.Secret
+	(*Intention)(nil),                   // 48: supercluster.v1.Intention
+	(*MeshPolicy)(nil),                  // 49: supercluster.v1.MeshPolicy
+	(*Discovery)(nil),                   // 50: supercluster.v1.Discovery
+	(*FailoverPolicy)(nil),              // 51: supercluster.v1.FailoverPolicy
+	(*Frontend)(nil),                    // 52: supercluster.v1.Frontend
+	(*timestamppb.Timestamp)(nil),       // 53: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                // 54: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                 // 55: supercluster.v1.WriteHeader
+	(*Instance)(nil),                    // 56: supercluster.v1.Instance
+	(*ReadOptions)(nil),                 // 57: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                  // 58: supercluster.v1.ReadHeader
+	(*durationpb.Duration)(nil),         // 59: google.protobuf.Duration
+	(*Event)(nil),                       // 60: supercluster.v1.Event
+	(*SourcePosition)(nil),              // 61: supercluster.v1.SourcePosition
 }
 var file_supercluster_v1_kinds_proto_depIdxs = []int32{
-	24, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
-	25, // 1: supercluster.v1.Resource.route:type_name -> supercluster.v1.Route
-	26, // 2: supercluster.v1.Resource.config:type_name -> supercluster.v1.Config
-	27, // 3: supercluster.v1.Resource.schema:type_name -> supercluster.v1.Schema
-	28, // 4: supercluster.v1.Resource.tenant:type_name -> supercluster.v1.Tenant
-	29, // 5: supercluster.v1.Resource.namespace:type_name -> supercluster.v1.Namespace
-	30, // 6: supercluster.v1.Resource.placement:type_name -> supercluster.v1.Placement
-	31, // 7: supercluster.v1.Resource.backup_schedule:type_name -> supercluster.v1.BackupSchedule
-	32, // 8: supercluster.v1.Resource.fault:type_name -> supercluster.v1.Fault
-	33, // 9: supercluster.v1.Resource.resilience:type_name -> supercluster.v1.Resilience
-	34, // 10: supercluster.v1.Resource.transform:type_name -> supercluster.v1.Transform
-	35, // 11: supercluster.v1.Resource.gateway:type_name -> supercluster.v1.Gateway
-	36, // 12: supercluster.v1.Resource.certificate:type_name -> supercluster.v1.TLSCertificate
-	37, // 13: supercluster.v1.Resource.telemetry:type_name -> supercluster.v1.Telemetry
-	38, // 14: supercluster.v1.Resource.waf:type_name -> supercluster.v1.Waf
-	39, // 15: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
-	40, // 16: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
-	41, // 17: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
-	42, // 18: supercluster.v1.Resource.role:type_name -> supercluster.v1.Role
-	43, // 19: supercluster.v1.Resource.binding:type_name -> supercluster.v1.Binding
-	44, // 20: supercluster.v1.Resource.webhook:type_name -> supercluster.v1.Webhook
-	45, // 21: supercluster.v1.Resource.flag:type_name -> supercluster.v1.Flag
-	46, // 22: supercluster.v1.Resource.secret:type_name -> supercluster.v1.Secret
-	47, // 23: supercluster.v1.Resource.intention:type_name -> supercluster.v1.Intention
-	48, // 24: supercluster.v1.Resource.mesh:type_name -> supercluster.v1.MeshPolicy
-	49, // 25: supercluster.v1.Resource.discovery:type_name -> supercluster.v1.Discovery
-	50, // 26: supercluster.v1.Resource.failover:type_name -> supercluster.v1.FailoverPolicy
-	51, // 27: supercluster.v1.Resource.frontend:type_name -> supercluster.v1.Frontend
-	52, // 28: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
-	52, // 29: supercluster.v1.Resource.overridden_until:type_name -> google.protobuf.Timestamp
-	0,  // 30: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	53, // 31: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	54, // 32: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 33: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
-	0,  // 34: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
-	55, // 35: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
-	3,  // 36: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
-	6,  // 37: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
-	8,  // 38: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
-	7,  // 39: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
-	3,  // 40: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
-	53, // 41: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
-	54, // 42: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
-	56, // 43: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	57, // 44: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 45: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	56, // 46: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	57, // 47: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 48: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	53, // 49: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	54, // 50: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	56, // 51: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,  // 52: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	57, // 53: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	18, // 54: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	53, // 55: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	54, // 56: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 57: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	58, // 58: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	59, // 59: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	52, // 60: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	60, // 61: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	1,  // 62: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	4,  // 63: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
-	9,  // 64: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
-	11, // 65: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	13, // 66: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	15, // 67: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	17, // 68: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	20, // 69: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	22, // 70: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	2,  // 71: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	5,  // 72: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
-	10, // 73: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
-	12, // 74: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	14, // 75: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	16, // 76: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	19, // 77: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	21, // 78: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	23, // 79: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	71, // [71:80] is the sub-list for method output_type
-	62, // [62:71] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	25, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
+	26, // 1: supercluster.v1.Resource.route:type_name -> supercluster.v1.Route
+	27, // 2: supercluster.v1.Resource.config:type_name -> supercluster.v1.Config
+	28, // 3: supercluster.v1.Resource.schema:type_name -> supercluster.v1.Schema
+	29, // 4: supercluster.v1.Resource.tenant:type_name -> supercluster.v1.Tenant
+	30, // 5: supercluster.v1.Resource.namespace:type_name -> supercluster.v1.Namespace
+	31, // 6: supercluster.v1.Resource.placement:type_name -> supercluster.v1.Placement
+	32, // 7: supercluster.v1.Resource.backup_schedule:type_name -> supercluster.v1.BackupSchedule
+	33, // 8: supercluster.v1.Resource.fault:type_name -> supercluster.v1.Fault
+	34, // 9: supercluster.v1.Resource.resilience:type_name -> supercluster.v1.Resilience
+	35, // 10: supercluster.v1.Resource.transform:type_name -> supercluster.v1.Transform
+	36, // 11: supercluster.v1.Resource.gateway:type_name -> supercluster.v1.Gateway
+	37, // 12: supercluster.v1.Resource.certificate:type_name -> supercluster.v1.TLSCertificate
+	38, // 13: supercluster.v1.Resource.telemetry:type_name -> supercluster.v1.Telemetry
+	39, // 14: supercluster.v1.Resource.waf:type_name -> supercluster.v1.Waf
+	40, // 15: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
+	41, // 16: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
+	42, // 17: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
+	43, // 18: supercluster.v1.Resource.role:type_name -> supercluster.v1.Role
+	44, // 19: supercluster.v1.Resource.binding:type_name -> supercluster.v1.Binding
+	45, // 20: supercluster.v1.Resource.webhook:type_name -> supercluster.v1.Webhook
+	46, // 21: supercluster.v1.Resource.flag:type_name -> supercluster.v1.Flag
+	47, // 22: supercluster.v1.Resource.secret:type_name -> supercluster.v1.Secret
+	48, // 23: supercluster.v1.Resource.intention:type_name -> supercluster.v1.Intention
+	49, // 24: supercluster.v1.Resource.mesh:type_name -> supercluster.v1.MeshPolicy
+	50, // 25: supercluster.v1.Resource.discovery:type_name -> supercluster.v1.Discovery
+	51, // 26: supercluster.v1.Resource.failover:type_name -> supercluster.v1.FailoverPolicy
+	52, // 27: supercluster.v1.Resource.frontend:type_name -> supercluster.v1.Frontend
+	53, // 28: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
+	53, // 29: supercluster.v1.Resource.overridden_until:type_name -> google.protobuf.Timestamp
+	1,  // 30: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
+	54, // 31: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	55, // 32: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	1,  // 33: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
+	1,  // 34: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
+	56, // 35: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
+	4,  // 36: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
+	7,  // 37: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
+	9,  // 38: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
+	8,  // 39: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
+	4,  // 40: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
+	54, // 41: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
+	55, // 42: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
+	57, // 43: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	58, // 44: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	1,  // 45: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	57, // 46: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	58, // 47: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	1,  // 48: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	54, // 49: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	55, // 50: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	57, // 51: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	1,  // 52: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	0,  // 53: supercluster.v1.ResourceVersion.candidate:type_name -> supercluster.v1.CandidateState
+	58, // 54: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	19, // 55: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	54, // 56: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	55, // 57: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	1,  // 58: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	59, // 59: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	60, // 60: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	53, // 61: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	61, // 62: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	2,  // 63: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	5,  // 64: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
+	10, // 65: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
+	12, // 66: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	14, // 67: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	16, // 68: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	18, // 69: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	21, // 70: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	23, // 71: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	3,  // 72: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	6,  // 73: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
+	11, // 74: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
+	13, // 75: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	15, // 76: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	17, // 77: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	20, // 78: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	22, // 79: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	24, // 80: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	72, // [72:81] is the sub-list for method output_type
+	63, // [63:72] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }
@@ -2731,18 +2826,20 @@ func file_supercluster_v1_kinds_proto_init() {
 		(*Document_Resource)(nil),
 		(*Document_Instance)(nil),
 	}
+	file_supercluster_v1_kinds_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_kinds_proto_rawDesc), len(file_supercluster_v1_kinds_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_supercluster_v1_kinds_proto_goTypes,
 		DependencyIndexes: file_supercluster_v1_kinds_proto_depIdxs,
+		EnumInfos:         file_supercluster_v1_kinds_proto_enumTypes,
 		MessageInfos:      file_supercluster_v1_kinds_proto_msgTypes,
 	}.Build()
 	File_supercluster_v1_kinds_proto = out.File

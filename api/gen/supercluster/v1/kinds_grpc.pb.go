@@ -71,7 +71,8 @@ type ResourceServiceClient interface {
 	// first.
 	ListResourceHistory(ctx context.Context, in *ListResourceHistoryRequest, opts ...grpc.CallOption) (*ListResourceHistoryResponse, error)
 	// RollbackResource writes a retained version as a new version, even if the resource has since
-	// been deleted. The write is validated like any other.
+	// been deleted. The write is validated like any other. A version of a policy that was never
+	// promoted starts a rollout.
 	RollbackResource(ctx context.Context, in *RollbackResourceRequest, opts ...grpc.CallOption) (*RollbackResourceResponse, error)
 	// WatchResources streams the changes to one kind, in the same way as WatchService.Watch.
 	WatchResources(ctx context.Context, in *WatchResourcesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResourcesResponse], error)
@@ -223,7 +224,8 @@ type ResourceServiceServer interface {
 	// first.
 	ListResourceHistory(context.Context, *ListResourceHistoryRequest) (*ListResourceHistoryResponse, error)
 	// RollbackResource writes a retained version as a new version, even if the resource has since
-	// been deleted. The write is validated like any other.
+	// been deleted. The write is validated like any other. A version of a policy that was never
+	// promoted starts a rollout.
 	RollbackResource(context.Context, *RollbackResourceRequest) (*RollbackResourceResponse, error)
 	// WatchResources streams the changes to one kind, in the same way as WatchService.Watch.
 	WatchResources(*WatchResourcesRequest, grpc.ServerStreamingServer[WatchResourcesResponse]) error

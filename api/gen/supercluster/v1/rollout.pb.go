@@ -310,7 +310,10 @@ type RolloutStatus struct {
 	// The time at which the step started or the rollout ended.
 	Since *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=since,proto3" json:"since,omitempty"`
 	// The new version and its author. Set only if the request specifies the policy.
-	Candidate     *Resource `protobuf:"bytes,10,opt,name=candidate,proto3" json:"candidate,omitempty"`
+	Candidate *Resource `protobuf:"bytes,10,opt,name=candidate,proto3" json:"candidate,omitempty"`
+	// The revision at which the new version was written. It identifies the version in the policy's
+	// history and in `expect_revision`.
+	Revision      uint64 `protobuf:"varint,11,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -413,6 +416,13 @@ func (x *RolloutStatus) GetCandidate() *Resource {
 		return x.Candidate
 	}
 	return nil
+}
+
+func (x *RolloutStatus) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 type ListRolloutsRequest struct {
@@ -586,15 +596,18 @@ func (x *ListRolloutsResponse) GetNextPageToken() string {
 }
 
 type ControlRolloutRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Namespace     string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
-	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	Action        RolloutAction          `protobuf:"varint,5,opt,name=action,proto3,enum=supercluster.v1.RolloutAction" json:"action,omitempty"`
-	Options       *WriteOptions          `protobuf:"bytes,6,opt,name=options,proto3" json:"options,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Kind      string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name      string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Action    RolloutAction          `protobuf:"varint,5,opt,name=action,proto3,enum=supercluster.v1.RolloutAction" json:"action,omitempty"`
+	Options   *WriteOptions          `protobuf:"bytes,6,opt,name=options,proto3" json:"options,omitempty"`
+	// Rejects the request unless the new version has this revision. 0 skips the check. It is required
+	// to promote a version that somebody else wrote.
+	ExpectRevision uint64 `protobuf:"varint,7,opt,name=expect_revision,json=expectRevision,proto3" json:"expect_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ControlRolloutRequest) Reset() {
@@ -669,6 +682,13 @@ func (x *ControlRolloutRequest) GetOptions() *WriteOptions {
 	return nil
 }
 
+func (x *ControlRolloutRequest) GetExpectRevision() uint64 {
+	if x != nil {
+		return x.ExpectRevision
+	}
+	return 0
+}
+
 type ControlRolloutResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -729,9 +749,11 @@ type RolloutRecord struct {
 	Canaries []uint64 `protobuf:"fixed64,8,rep,packed,name=canaries,proto3" json:"canaries,omitempty"`
 	// The progress at the last write. Its `old_version` serves as the baseline while too few requests
 	// use the old version.
-	Progress      *RolloutProgress       `protobuf:"bytes,9,opt,name=progress,proto3" json:"progress,omitempty"`
-	Reason        string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
-	Since         *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=since,proto3" json:"since,omitempty"`
+	Progress *RolloutProgress       `protobuf:"bytes,9,opt,name=progress,proto3" json:"progress,omitempty"`
+	Reason   string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
+	Since    *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=since,proto3" json:"since,omitempty"`
+	// The revision at which the candidate was written. 0 in the record of that write.
+	Revision      uint64 `protobuf:"varint,12,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -841,6 +863,13 @@ func (x *RolloutRecord) GetSince() *timestamppb.Timestamp {
 		return x.Since
 	}
 	return nil
+}
+
+func (x *RolloutRecord) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 // RolloutQuestion identifies a rollout in calls between the nodes of a region.
@@ -1159,7 +1188,7 @@ const file_supercluster_v1_rollout_proto_rawDesc = "" +
 	"\vnew_version\x18\x04 \x01(\v2\x1d.supercluster.v1.AnswerCountsR\n" +
 	"newVersion\x12>\n" +
 	"\vold_version\x18\x05 \x01(\v2\x1d.supercluster.v1.AnswerCountsR\n" +
-	"oldVersion\"\xe7\x02\n" +
+	"oldVersion\"\x83\x03\n" +
 	"\rRolloutStatus\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1171,7 +1200,8 @@ const file_supercluster_v1_rollout_proto_rawDesc = "" +
 	"\bprogress\x18\b \x01(\v2 .supercluster.v1.RolloutProgressR\bprogress\x120\n" +
 	"\x05since\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x127\n" +
 	"\tcandidate\x18\n" +
-	" \x01(\v2\x19.supercluster.v1.ResourceR\tcandidate\"\xbc\x02\n" +
+	" \x01(\v2\x19.supercluster.v1.ResourceR\tcandidate\x12\x1a\n" +
+	"\brevision\x18\v \x01(\x04R\brevision\"\xbc\x02\n" +
 	"\x13ListRolloutsRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1b\n" +
@@ -1185,7 +1215,7 @@ const file_supercluster_v1_rollout_proto_rawDesc = "" +
 	"\x14ListRolloutsResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12:\n" +
 	"\brollouts\x18\x02 \x03(\v2\x1e.supercluster.v1.RolloutStatusR\brollouts\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x9a\x02\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xc3\x02\n" +
 	"\x15ControlRolloutRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1d\n" +
@@ -1193,9 +1223,10 @@ const file_supercluster_v1_rollout_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04name\x12B\n" +
 	"\x06action\x18\x05 \x01(\x0e2\x1e.supercluster.v1.RolloutActionB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00R\x06action\x127\n" +
-	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"N\n" +
+	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12'\n" +
+	"\x0fexpect_revision\x18\a \x01(\x04R\x0eexpectRevision\"N\n" +
 	"\x16ControlRolloutResponse\x124\n" +
-	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\xf0\x02\n" +
+	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\x8c\x03\n" +
 	"\rRolloutRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\tcandidate\x18\x02 \x01(\fR\tcandidate\x12\x12\n" +
@@ -1208,7 +1239,8 @@ const file_supercluster_v1_rollout_proto_rawDesc = "" +
 	"\bprogress\x18\t \x01(\v2 .supercluster.v1.RolloutProgressR\bprogress\x12\x16\n" +
 	"\x06reason\x18\n" +
 	" \x01(\tR\x06reason\x120\n" +
-	"\x05since\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\x7f\n" +
+	"\x05since\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1a\n" +
+	"\brevision\x18\f \x01(\x04R\brevision\"\x7f\n" +
 	"\x0fRolloutQuestion\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -71,8 +72,9 @@ func (p *pruner) identifyByHistory(ctx context.Context, x *candidate, state *pb.
 	if err != nil {
 		return err
 	}
+	versions = slices.DeleteFunc(versions, func(v *pb.ResourceVersion) bool { return v.Candidate != nil })
 	// Any other write ends a rollout, so its candidate is the newest version.
-	for _, v := range append([]*pb.ResourceVersion{{Resource: rollout}}, versions...) {
+	for _, v := range append([]*pb.ResourceVersion{{Resource: rollout.GetCandidate()}}, versions...) {
 		switch set := writtenBy(v.GetResource()); {
 		case v.GetDeleted():
 			x.decide(resultReleased, reasonRecreated)
@@ -100,12 +102,14 @@ func (p *pruner) load(ctx context.Context, x *candidate) (err error) {
 		x.Message = &pb.Instance{Service: service, Id: id}
 		return nil
 	}
-	if x.stored, err = p.current(ctx, x.Ref); err == nil && x.stored == nil {
-		x.stored, err = p.rollout(ctx, x.Ref)
+	if x.stored, err = p.current(ctx, x.Ref); err != nil {
+		return err
 	}
-	if x.stored != nil {
+	rollout, err := p.rollout(ctx, x.Ref)
+	if x.stored = cmp.Or(x.stored, rollout.GetCandidate()); x.stored != nil {
 		_, x.Message, _, x.revision = Unwrap(x.stored)
 	}
+	x.revision = cmp.Or(registry.PendingRevision(rollout), x.revision)
 	return err
 }
 
@@ -124,8 +128,8 @@ func (p *pruner) history(ctx context.Context, ref registry.Ref) ([]*pb.ResourceV
 	return versions, unlessNotFound(err)
 }
 
-// rollout returns the candidate of a policy's last rollout, or nil if there is none.
-func (p *pruner) rollout(ctx context.Context, ref registry.Ref) (*pb.Resource, error) {
+// rollout returns the last rollout of a policy, or nil if there is none.
+func (p *pruner) rollout(ctx context.Context, ref registry.Ref) (*pb.RolloutStatus, error) {
 	if !registry.IsTrafficKind(ref.Kind) {
 		return nil, nil
 	}
@@ -135,7 +139,7 @@ func (p *pruner) rollout(ctx context.Context, ref registry.Ref) (*pb.Resource, e
 	if len(resp.GetRollouts()) == 0 {
 		return nil, unlessNotFound(err)
 	}
-	return resp.GetRollouts()[0].GetCandidate(), nil
+	return resp.GetRollouts()[0], nil
 }
 
 func readLatest(kind record.Kind) *pb.ReadOptions {

@@ -3,6 +3,7 @@ package resource
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
@@ -10,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/region/record"
 	"supercluster/registry"
 )
 
@@ -27,7 +29,8 @@ func resourceHistory(ctx context.Context, c *cli.Client, kind, name string, limi
 func resourceHistoryCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "history KIND NAME", Short: "List the retained versions of a resource with author, time and message",
-		Long:    "List the retained versions of a resource, newest first, with author, time and message. The last 32 versions are retained." + kindHelp(),
+		Long: "List the retained versions of a resource, newest first, with author, time and message. The last 32 versions are retained." +
+			"\nA version of a policy that has not been promoted is listed as pending, rolled-back, stopped or discarded." + kindHelp(),
 		Example: "  supercluster history route shop\n  supercluster history service web -o yaml", Args: cli.Args(2, 2),
 	}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
@@ -43,10 +46,18 @@ func resourceHistoryCommand(a *cli.App) *cobra.Command {
 				if v.GetDeleted() {
 					change = "delete"
 				}
+				if v.Candidate != nil {
+					row[2], change = "-", candidateText(v)
+				}
 				t.Add(row[1], row[2], change, row[3], row[4], row[5])
 			}
 		})
 	})
+}
+
+// candidateText returns the state of a version that has not been promoted, such as "rolled-back".
+func candidateText(v *pb.ResourceVersion) string {
+	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(v.GetCandidate().String(), "CANDIDATE_STATE_")), "_", "-")
 }
 
 func resourceDiffCommand(a *cli.App) *cobra.Command {
@@ -63,7 +74,11 @@ func resourceDiffCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-				versions, h, err := resourceHistory(ctx, c, args[0], args[1], diffLimit(revisions))
+				limit := diffLimit(revisions)
+				if registry.IsTrafficKind(record.KindNamed(cli.KindName(args[0]))) {
+					limit = 0 // any number of candidates can precede the version that the newest replaces
+				}
+				versions, h, err := resourceHistory(ctx, c, args[0], args[1], limit)
 				if err == nil && len(versions) > 0 {
 					if newest := registry.ResourceRecord(versions[0].GetResource()); newest != nil {
 						err = checkPast(h, newest.GetSource().GetRegion(), revisions)
@@ -79,10 +94,11 @@ func resourceDiffCommand(a *cli.App) *cobra.Command {
 }
 
 // diffResource prints what changed from one version to another; 0 stands for the one before the newest, and the newest.
+// A version that has not been promoted is selected only as the newest or by its exact revision.
 func diffResource(a *cli.App, name string, versions []*pb.ResourceVersion, from, to uint64) error {
 	at := func(revision uint64) (int, error) {
 		for i, v := range versions {
-			if _, _, _, is := Unwrap(v.GetResource()); revision == 0 || is <= revision {
+			if _, _, _, is := Unwrap(v.GetResource()); revision == 0 || is == revision || is < revision && v.Candidate == nil {
 				return i, nil
 			}
 		}
@@ -94,6 +110,9 @@ func diffResource(a *cli.App, name string, versions []*pb.ResourceVersion, from,
 		return err
 	}
 	before := after + 1
+	for before < len(versions) && versions[before].Candidate != nil {
+		before++
+	}
 	if from != 0 {
 		if before, err = at(from); err != nil {
 			return err
@@ -127,6 +146,9 @@ func versionText(a *cli.App, name string, versions []*pb.ResourceVersion, i int)
 	if secret := versions[i].GetResource().GetSecret(); secret != nil {
 		text = appendSecretStatus(text, secret.GetStatus())
 	}
+	if versions[i].Candidate != nil {
+		return fmt.Sprintf("%s@%d (%s)", name, revision, candidateText(versions[i])), text, err
+	}
 	return fmt.Sprintf("%s@%d", name, revision), text, err
 }
 
@@ -156,6 +178,10 @@ func resourceRollbackCommand(a *cli.App, previewer Previewer) *cobra.Command {
 			}
 			a.Warn(cli.KindName(args[0]), args[1], r.GetWarnings())
 			return a.Print(r, func(t *cli.Table) {
+				if r.GetRollingOut() {
+					t.Note("%s %s: revision %d was never promoted, so it is rolling out", cli.KindName(args[0]), args[1], to)
+					return
+				}
 				t.Note("%s %s: rolled back to revision %d as revision %s", cli.KindName(args[0]), args[1], to, cli.WrittenAt(r.GetHeader()))
 			})
 		})

@@ -27,22 +27,6 @@ func RolloutCommand(a *cli.App) *cobra.Command {
 		rolloutControlCommand(a, "discard", pb.RolloutAction_ROLLOUT_ACTION_DISCARD, "Delete a rollout and its new version, leaving the policy unchanged", "the rollout is deleted"))
 }
 
-func rolloutControlCommand(a *cli.App, verb string, action pb.RolloutAction, short, result string) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: verb + " KIND NAME", Short: short, Example: "  supercluster rollout " + verb + " waf shop -m 'ticket 4711'", Args: cli.Args(2, 2),
-	}
-	message := cli.MessageFlag(cmd)
-	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
-		r, err := c.Rollouts.ControlRollout(ctx, &pb.ControlRolloutRequest{
-			Tenant: c.Tenant, Namespace: c.Namespace, Kind: args[0], Name: args[1], Action: action, Options: options,
-		})
-		if err != nil {
-			return err
-		}
-		return a.Print(r, func(t *cli.Table) { t.Note("%s %s: %s", cli.KindName(args[0]), args[1], result) })
-	})
-}
-
 func rolloutStatusCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [KIND [NAME]]", Short: "Show the latest rollout of each policy",
@@ -148,12 +132,12 @@ func rolledBack(what, reason string) error {
 
 func printRollouts(a *cli.App, all []*pb.RolloutStatus) error {
 	return cli.PrintList(a, all, func(t *cli.Table) {
-		t.Header = []string{"KIND", "NAME", "STATE", "STEP", "PROXIES", "ERRORS NEW", "ERRORS OLD", "SINCE"}
+		t.Header = []string{"KIND", "NAME", "STATE", "STEP", "PROXIES", "ERRORS NEW", "ERRORS OLD", "SINCE", "REVISION"}
 		for _, x := range all {
 			p, what := x.GetProgress(), x.GetKind()+" "+x.GetName()
 			state := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(x.GetState().String(), "ROLLOUT_STATE_")), "_", "-")
 			t.Add(x.GetKind(), x.GetName(), state, fmt.Sprintf("%d of %d", x.GetStep(), len(x.GetSteps())), fmt.Sprintf("%d of %d", p.GetCanaries(), p.GetProxies()),
-				errorShare(p.GetNewVersion()), errorShare(p.GetOldVersion()), cli.TimeText(x.GetSince()))
+				errorShare(p.GetNewVersion()), errorShare(p.GetOldVersion()), cli.TimeText(x.GetSince()), revisionText(x))
 			if x.GetReason() != "" {
 				t.Note("%s: %s", what, x.GetReason())
 			}
@@ -168,6 +152,13 @@ func printRollouts(a *cli.App, all []*pb.RolloutStatus) error {
 			t.Note("no rollouts")
 		}
 	})
+}
+
+func revisionText(x *pb.RolloutStatus) string {
+	if x.GetRevision() == 0 {
+		return "-"
+	}
+	return fmt.Sprint(x.GetRevision())
 }
 
 func errorShare(c *pb.AnswerCounts) string {
