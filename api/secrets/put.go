@@ -54,10 +54,10 @@ func (s *Service) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.
 		if err := mayAddVersion(d, req.ExpectVersion); err != nil {
 			return err
 		}
-		if err := checkRemoved(d, removed); err != nil {
+		if err := checkRemoved(d, removed, req.GetMergeInactive()); err != nil {
 			return err
 		}
-		kept := keptExpiry(d.Secret)
+		kept := keptExpiry(d.Secret, d.Now)
 		if err := updateSettings(ctx, d, req, w); err != nil {
 			return err
 		}
@@ -97,6 +97,8 @@ func checkPut(req *pb.PutSecretRequest) error {
 		return fault.Field("take_over", "requires adopt")
 	case len(req.GetRemoveFields()) > 0 && !req.GetMerge():
 		return fault.Field("remove_fields", "requires merge")
+	case req.GetMergeInactive() && (!req.GetMerge() || req.GetMergeJson()):
+		return fault.Field("merge_inactive", "requires merge, and cannot be combined with merge_json")
 	case len(req.GetKeepTypes()) > 0 && !req.GetMerge():
 		return fault.Field("keep_types", "requires merge")
 	case req.GetExpiresFromTtl() && req.GetExpires() == nil:
@@ -158,8 +160,8 @@ func updateSettings(ctx context.Context, d *store.Draft, req *pb.PutSecretReques
 
 // checkRemoved rejects the removal of a field that the current version does not have. The error does
 // not quote the name, which may be a value.
-func checkRemoved(d *store.Draft, names []string) error {
-	if secretspec.State(secretspec.Version(d.Secret, 0), d.Now) != secretspec.Active {
+func checkRemoved(d *store.Draft, names []string, inactive bool) error {
+	if !inactive && secretspec.State(secretspec.Version(d.Secret, 0), d.Now) != secretspec.Active {
 		return nil // the merge reports that
 	}
 	status := d.Secret.GetStatus()
@@ -176,12 +178,20 @@ func checkRemoved(d *store.Draft, names []string) error {
 
 // keptExpiry returns the expiry that a merge takes from the current version, or nil. One that the TTL
 // of the secret has set starts again with each version, like Vault's delete_version_after.
-func keptExpiry(m *pb.Secret) *timestamppb.Timestamp {
+func keptExpiry(m *pb.Secret, now time.Time) *timestamppb.Timestamp {
 	v := secretspec.Version(m, 0)
-	if secretspec.ExpiresFromTTL(m, v) {
+	if secretspec.ExpiresFromTTL(m, v) || !v.GetExpires().AsTime().After(now) {
 		return nil
 	}
 	return v.GetExpires()
+}
+
+// mergeBase returns the value whose fields a merge keeps.
+func mergeBase(ctx context.Context, d *store.Draft, req *pb.PutSecretRequest) (*pb.SecretValue, error) {
+	if version := d.Secret.GetStatus().GetVersion(); req.GetMergeInactive() && version != 0 {
+		return d.Value(ctx, version)
+	}
+	return d.Current(ctx)
 }
 
 func addVersion(ctx context.Context, d *store.Draft, req *pb.PutSecretRequest, kept *timestamppb.Timestamp) error {
@@ -198,7 +208,7 @@ func addVersion(ctx context.Context, d *store.Draft, req *pb.PutSecretRequest, k
 		if err := secretspec.CheckValue(value); err != nil {
 			return err
 		}
-		merged, err := d.Current(ctx)
+		merged, err := mergeBase(ctx, d, req)
 		if err != nil {
 			return err
 		}

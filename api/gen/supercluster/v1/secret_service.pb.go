@@ -140,7 +140,10 @@ type PutSecretRequest struct {
 	TakeOver bool `protobuf:"varint,22,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
 	// The name or ID of a region that has taken over the secret. The secret becomes a copy from that
 	// region. It also requires the verb `delete`, and cannot be combined with another change.
-	Follow        string `protobuf:"bytes,23,opt,name=follow,proto3" json:"follow,omitempty"`
+	Follow string `protobuf:"bytes,23,opt,name=follow,proto3" json:"follow,omitempty"`
+	// With `merge`: keeps the fields of the current version even if it is deleted or has expired. That
+	// version stays unreadable. Cannot be combined with `merge_json`.
+	MergeInactive bool `protobuf:"varint,24,opt,name=merge_inactive,json=mergeInactive,proto3" json:"merge_inactive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -320,6 +323,13 @@ func (x *PutSecretRequest) GetFollow() string {
 		return x.Follow
 	}
 	return ""
+}
+
+func (x *PutSecretRequest) GetMergeInactive() bool {
+	if x != nil {
+		return x.MergeInactive
+	}
+	return false
 }
 
 // SecretSettings has the fields of Secret that users write, with the same meaning.
@@ -1766,7 +1776,7 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
 	"\x11BinaryFieldsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xd3\x06\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xfa\x06\n" +
 	"\x10PutSecretRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -1793,7 +1803,8 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\n" +
 	"keep_types\x18\x15 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\x80\bR\tkeepTypes\x12\x1b\n" +
 	"\ttake_over\x18\x16 \x01(\bR\btakeOver\x12\x1f\n" +
-	"\x06follow\x18\x17 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06followB\x11\n" +
+	"\x06follow\x18\x17 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06follow\x12%\n" +
+	"\x0emerge_inactive\x18\x18 \x01(\bR\rmergeInactiveB\x11\n" +
 	"\x0f_expect_version\"\x82\x03\n" +
 	"\x0eSecretSettings\x12 \n" +
 	"\vdescription\x18\x01 \x01(\tR\vdescription\x12C\n" +

@@ -36,6 +36,7 @@ Without fields, the command changes only the settings that --description, --labe
 
 // putFlags holds the flags of `secret put`.
 type putFlags struct {
+	mergeInactive    bool
 	merge, create    bool
 	remove           []string
 	removeLabels     []string
@@ -62,6 +63,7 @@ func (p *putFlags) add(cmd *cobra.Command) {
 	})
 	f.StringArrayVar(&p.fromFile, "from-file", nil, "read fields from this .env, JSON or YAML `file`; - is standard input")
 	f.BoolVar(&p.merge, "merge", false, "keep the other fields and the expiry of the current version")
+	f.BoolVar(&p.mergeInactive, "merge-inactive", false, "like --merge, even if the current version is deleted or has expired")
 	f.StringArrayVar(&p.remove, "remove", nil, "remove this field and keep the others (repeatable)")
 	f.StringArrayVar(&p.json, "json-field", nil, "store this `field` as a JSON number, boolean, null, list or object (repeatable)")
 	f.StringArrayVar(&p.keepTypes, "keep-type", nil, "with --merge, keep the JSON type of this `field` (repeatable)")
@@ -208,8 +210,8 @@ func (p *putFlags) parse(cmd *cobra.Command, args []string, canPrompt bool) (*pb
 
 func (p *putFlags) request(cmd *cobra.Command, name string) (*pb.PutSecretRequest, error) {
 	r := &pb.PutSecretRequest{
-		Name: name, Merge: p.merge || len(p.remove) > 0, RemoveFields: p.remove, ExpectVersion: p.ifVersion(), Ttl: cli.OptionalDuration(time.Duration(p.ttl)),
-		KeepTypes: p.keepTypes,
+		Name: name, Merge: p.merge || p.mergeInactive || len(p.remove) > 0, MergeInactive: p.mergeInactive, RemoveFields: p.remove,
+		ExpectVersion: p.ifVersion(), Ttl: cli.OptionalDuration(time.Duration(p.ttl)), KeepTypes: p.keepTypes,
 	}
 	switch {
 	case p.create && (r.GetExpectVersion() != 0 || r.GetMerge()):
