@@ -185,8 +185,7 @@ test("a new entry does not replace an existing one, and an empty one can be edit
 test("unsaved text survives a reload and an expired session, and leaving asks first @long", async ({ page, dev }) => {
   const entries = await namespace(dev, "config-draft");
   await entries.put("app", "stored");
-  const [first, second] = await Promise.all(["draft-1", "draft-2"].map((name) => dev.token(name, "default", "editor")));
-  await page.goto(`${entries.url("app")}#as=${first}`);
+  await page.goto(`${entries.url("app")}#as=${await dev.token("drafting", "default", "editor")}`);
   await prepend(page, "unsaved ");
   const asked: string[] = [];
   page.on("dialog", (dialog) => {
@@ -199,12 +198,12 @@ test("unsaved text survives a reload and an expired session, and leaving asks fi
   await expect(editor(page)).toHaveText("unsaved stored");
   expect(asked).toEqual(["confirm", "beforeunload"]);
 
-  await dev.sh("supercluster token revoke draft-1");
-  await page.getByLabel("Token").fill(second);
+  await dev.sh("supercluster token revoke drafting");
+  await page.getByLabel("Token").fill(await dev.token("drafting", "default", "editor"));
   await page.getByRole("button", { name: "Sign in", exact: true }).click();
   await perform(page, "Save");
   expect(await entries.get("app")).toBe("unsaved stored");
-  await expect(page.getByRole("list", { name: "Versions" })).toContainText("draft-2");
+  await expect(page.getByRole("list", { name: "Versions" })).toContainText("drafting");
   expect(await page.evaluate(() => JSON.stringify(sessionStorage))).not.toContain("unsaved");
 });
 

@@ -1,3 +1,4 @@
+import { call } from "./editing";
 import { confirm, expect, hostile, review, test } from "./fixtures";
 
 test("a secret's values reach the page only when they are revealed", async ({ page, dev }) => {
@@ -30,8 +31,8 @@ test("a secret's values reach the page only when they are revealed", async ({ pa
   await review(page, "secret");
 
   await page.getByRole("button", { name: "New version" }).click();
-  await page.getByLabel("Field 1").fill("password");
-  await page.getByLabel("Value 1").fill("second");
+  await page.getByLabel("Action for password").selectOption("Change");
+  await page.getByLabel("Value of password").fill("second");
   await confirm(page, "Write");
   await expect(page.getByTestId("value")).toHaveCount(0);
   expect([await field("user"), await field("password"), reveals]).toEqual(["app", "second", 1]);
@@ -66,4 +67,51 @@ test("a secret's values reach the page only when they are revealed", async ({ pa
   await page.getByRole("link", { name: "db/main" }).click();
   await expect(version(4)).toContainText("current");
   await expect(page.getByRole("main").getByRole("button")).toHaveCount(0);
+});
+
+test("a new version keeps, changes or removes each field, also of a deleted or expired version", async ({
+  page,
+  dev,
+}) => {
+  const fields = async () => (await call(dev, "GET", "/secrets/fields")).value.fields;
+  const dialog = page.getByRole("dialog");
+  async function open(version: number, state: string): Promise<void> {
+    await expect(page.getByRole("row", { name: new RegExp(`^${version} ${state}`) })).toBeVisible();
+    await page.getByRole("button", { name: "New version" }).click();
+  }
+  await dev.sh("supercluster secret put fields host=db user=app password=first; supercluster secret delete fields");
+  await page.goto(dev.url("secrets/fields"));
+  await open(1, "deleted");
+  await expect(dialog.getByRole("listitem")).toContainText(["host", "password", "user"]);
+
+  // Neither a blank value nor a name that differs in spaces is written.
+  await page.getByLabel("Action for password").selectOption("Change");
+  await dialog.getByRole("button", { name: "Write" }).click();
+  await expect(dialog.locator("textarea:invalid")).toBeFocused();
+  await page.getByLabel("Value of password").fill("second");
+  await page.getByRole("button", { name: "Add a field" }).click();
+  await page.getByLabel("Field 1").fill("password ");
+  await page.getByLabel("Value 1").fill("5432");
+  await dialog.getByRole("button", { name: "Write" }).click();
+  await expect(dialog.getByRole("alert")).toContainText('already a field "password"');
+  await review(page, "secret-fields");
+  await page.getByLabel("Field 1").fill(" port ");
+  await confirm(page, "Write");
+  expect(await fields()).toEqual({ host: "db", user: "app", password: "second", port: "5432" });
+
+  await dev.sh("supercluster secret put fields password=third --merge --ttl 1s");
+  await expect.poll(() => fields().catch(String)).toContain("expired");
+  await page.reload();
+  await open(3, "expired");
+  await page.getByLabel("Action for port").selectOption("Remove");
+  const command = await dialog.getByTestId("command").textContent();
+  await page.keyboard.press("Escape");
+  await dev.sh(command!);
+  expect(await fields()).toEqual({ host: "db", user: "app", password: "third" });
+
+  await open(4, "active");
+  await expect(dialog.getByRole("button", { name: "Write" })).toBeDisabled();
+  await page.getByLabel("Action for host").selectOption("Remove");
+  await confirm(page, "Write");
+  expect(await fields()).toEqual({ user: "app", password: "third" });
 });

@@ -95,7 +95,9 @@ test("a refusal and a response with the wrong state sign nobody in", async ({ pa
 
 test("unsaved text survives an expired token and single sign-on @long", async ({ page, context, region }) => {
   await region.apply(`{kind: binding, tenant: "*", name: brief, roles: [admin], subjects: [{token: brief}]}`);
-  await page.goto(region.url(`access#as=${await region.token("patient", "*", "admin")}`));
+  await page.goto(region.url("access"));
+  await page.getByRole("button", { name: "Continue with corp" }).click();
+  await logInAtProvider(page);
   await draftTenant(page, "unsaved");
   // The short-lived token replaces the other only when the text is there, however slow the machine is.
   const token = (await region.sh("supercluster token create brief -t '*' --ttl 2s")).trim();

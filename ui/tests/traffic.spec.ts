@@ -42,6 +42,7 @@ test("rollouts are stopped, retried, promoted and discarded", async ({ page, dev
   const commands = [];
   for (const [verb, result] of steps) {
     await page.getByRole("button", { name: `${verb} resilience web` }).click();
+    await expect(page.getByRole("dialog").getByRole("term")).toContainText(["Author"]);
     if (verb === "Stop") await page.getByLabel("Reason").fill(hostile.markup);
     commands.push(await confirm(page, verb));
     await expect(table).toContainText(result);
@@ -52,8 +53,10 @@ test("rollouts are stopped, retried, promoted and discarded", async ({ page, dev
   expect(await dev.sh("supercluster get resilience web -n rollouts -o json")).toContain('"1s"');
 
   await start("2s");
+  const { revision } = JSON.parse(await dev.sh("supercluster rollout status -n rollouts -o json"))[0];
   for (const [i, [, result]] of steps.entries()) {
-    await dev.sh(commands[i]);
+    await expect(dev.sh(commands[i])).rejects.toThrow(/expected revision/);
+    await dev.sh(commands[i].replace(/--if-revision \d+/, `--if-revision ${revision}`));
     await expect(table).toContainText(result);
   }
   expect(await dev.sh("supercluster get resilience web -n rollouts -o json")).toContain('"2s"');

@@ -16,16 +16,18 @@ test("a field keeps its JSON type unless the user changes it", async ({ page }) 
   async function enter(version: number, ...rows: string[][]): Promise<void> {
     await expect(page.getByRole("row", { name: new RegExp(`^${version} .*current`) })).toBeVisible();
     await page.getByRole("button", { name: "New version" }).click();
-    for (const [index, [field, value, type]] of rows.entries()) {
-      if (index) await page.getByRole("button", { name: "Add a field" }).click();
-      await page.getByLabel(`Field ${index + 1}`).fill(field);
-      await page.getByLabel(`Value ${index + 1}`).fill(value);
-      if (type) await page.getByLabel(`Type ${index + 1}`).selectOption(type);
+    for (const [field, value, type] of rows) {
+      await page.getByLabel(`Action for ${field}`).selectOption("Change");
+      await page.getByLabel(`Value of ${field}`).fill(value);
+      if (type) await page.getByLabel(`Type of ${field}`).selectOption(type);
     }
   }
 
   await page.goto(dev.url("secrets/typed"));
-  await enter(1, ["debug", "false"], ["pin", "2"], ["added", "3"]);
+  await enter(1, ["debug", "false"], ["pin", "2"]);
+  await page.getByRole("button", { name: "Add a field" }).click();
+  await page.getByLabel("Field 1").fill("added");
+  await page.getByLabel("Value 1").fill("3");
   const command = await confirm(page, "Write");
   expect(await stored()).toEqual({ debug: false, port: 80, pin: "2", added: "3" });
   expect(command).toContain("--keep-type debug --keep-type pin -t");
@@ -34,7 +36,7 @@ test("a field keeps its JSON type unless the user changes it", async ({ page }) 
   await page.getByRole("button", { name: "Write" }).click();
   await expect(page.getByRole("dialog").getByRole("alert")).toContainText("does not have the JSON type");
   await review(page, "secret-types");
-  await page.getByLabel("Type 1").selectOption("Text");
+  await page.getByLabel("Type of port").selectOption("Text");
   expect(await confirm(page, "Write")).toContain("--json-field pin");
   expect(await stored()).toEqual({ debug: false, port: "true", pin: [4], added: "3" });
 

@@ -4,9 +4,14 @@ import { loadServers, servers } from "./servers.svelte";
 import { readToken, tokenKey, writeToken } from "./token";
 import type { WhoAmIResponse } from "./types";
 
+/** A new token with the same name, or another login of the same person, is the same identity. */
+const identityOf = (user?: WhoAmIResponse): string => (user ? JSON.stringify([user.tenant, user.name]) : "");
+
 class Session {
   /** The caller. It stays set when the session expires, so that the open page is kept. */
   user = $state.raw<WhoAmIResponse>();
+  /** Everything on the page belongs to this identity. It is empty while there is no user. */
+  identity = $derived(identityOf(this.user));
   /** True while the server requires another credential. */
   needsSignIn = $state(false);
   /** The reason why the caller is not known. */
@@ -17,8 +22,24 @@ class Session {
 
 export const session = new Session();
 
-function accept(user: WhoAmIResponse): void {
+let otherIdentity = (): void => {};
+
+/** Sets the function that is called when the open page was meant for another user than the next one. */
+export function onOtherIdentity(handler: () => void): void {
+  otherIdentity = handler;
+}
+
+function setUser(user: WhoAmIResponse | undefined): void {
+  const replaced = !!session.user && session.identity !== identityOf(user);
+  // After a reload, only the tenant in the URL can tell that the sign-in form was somebody else's.
+  const selected = new URLSearchParams(location.search).get("tenant");
+  const foreign = session.needsSignIn && !!user?.tenant.replace("*", "") && !!selected && selected !== user.tenant;
   session.user = user;
+  if (replaced || foreign) otherIdentity();
+}
+
+function accept(user: WhoAmIResponse): void {
+  setUser(user);
   session.needsSignIn = false;
   session.error = undefined;
   session.epoch++;
@@ -27,7 +48,10 @@ function accept(user: WhoAmIResponse): void {
 /** Asks the server who the caller is. */
 export async function identify(): Promise<void> {
   try {
-    accept(await api.get<WhoAmIResponse>("/whoami"));
+    const token = readToken();
+    const user = await api.get<WhoAmIResponse>("/whoami");
+    if (token === readToken()) accept(user);
+    else await identify();
   } catch (error) {
     session.error = ApiError.from(error);
     if (!session.needsSignIn) setTimeout(identify, 2000);
@@ -45,7 +69,7 @@ export async function signIn(token: string): Promise<void> {
 export async function signOut(): Promise<void> {
   if (session.user?.method === "oidc") await api.post("/logout", {}).catch(() => {});
   writeToken("");
-  session.user = undefined;
+  setUser(undefined);
   await identify();
 }
 
@@ -66,11 +90,15 @@ export async function startSession(): Promise<void> {
     session.needsSignIn = true;
     session.error = error;
   });
-  addEventListener("storage", (event) => {
-    if (event.key !== tokenKey) return;
-    if (!readToken()) session.user = undefined;
+  const follow = (): void => {
+    if (!readToken()) setUser(undefined);
     void identify();
-  });
+  };
+  addEventListener("storage", ({ key }) => (key === tokenKey || key === null) && follow());
+  // A page in the browser's back/forward cache receives no storage events.
+  let hiddenWith = "";
+  addEventListener("pagehide", () => (hiddenWith = readToken()));
+  addEventListener("pageshow", ({ persisted }) => persisted && hiddenWith !== readToken() && follow());
   addEventListener("hashchange", takeHandedToken);
   await takeHandedToken();
   if (!session.user) await identify();

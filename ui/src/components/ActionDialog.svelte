@@ -8,12 +8,12 @@
   import Name from "./Name.svelte";
 
   let error = $state.raw<unknown>();
-  let busy = $state(false);
+  const busy = $derived(actions.busy);
   let typed = $state("");
 
   function show(dialog: HTMLDialogElement): () => void {
     const opener = document.activeElement as HTMLElement | null;
-    [error, busy, typed] = [undefined, false, ""];
+    [error, typed] = [undefined, ""];
     dialog.showModal();
     // Enter must not confirm a destructive action that has only just appeared.
     dialog.querySelector<HTMLElement>("input, select, textarea, footer button")?.focus();
@@ -24,17 +24,18 @@
     event.preventDefault();
     const action = actions.open;
     if (!action || busy) return;
-    [error, busy] = [undefined, true];
+    const identity = session.identity;
+    [error, actions.busy] = [undefined, true];
     try {
       const result = (await action.run()) as { warnings?: string[] } | undefined;
+      if (session.identity !== identity) return;
       toast(action.done);
       for (const warning of result?.warnings ?? []) toast(warning, "warning");
-      if (actions.open === action) action.close(true);
+      action.close(true);
       notify("all");
     } catch (cause) {
-      if (actions.open === action) error = cause;
+      if (actions.open === action) [error, actions.busy] = [cause, false];
     }
-    busy = false;
   }
 
   function cancel(event: Event): void {

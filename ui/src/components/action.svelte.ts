@@ -1,4 +1,5 @@
-// Every change goes through a dialog that shows the equivalent CLI command.
+// Every change goes through a dialog that shows the equivalent CLI command. A dialog belongs to the URL
+// at which it was opened: the router closes it before the page, the tenant or the namespace changes.
 import type { Snippet } from "svelte";
 
 export interface Action {
@@ -31,6 +32,8 @@ export interface Toast {
 
 class Actions {
   open = $state.raw<Action & { close: (succeeded: boolean) => void }>();
+  /** True while the request of the open dialog is in flight. */
+  busy = $state(false);
   toasts = $state.raw<Toast[]>([]);
 }
 
@@ -40,13 +43,14 @@ export const actions = new Actions();
 export function act(action: Action): Promise<boolean> {
   actions.open?.close(false);
   return new Promise((resolve) => {
-    actions.open = {
+    const opened = {
       ...action,
-      close(succeeded) {
-        actions.open = undefined;
+      close(succeeded: boolean) {
+        if (actions.open === opened) [actions.open, actions.busy] = [undefined, false];
         resolve(succeeded);
       },
     };
+    actions.open = opened;
   });
 }
 

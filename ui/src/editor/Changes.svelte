@@ -2,13 +2,13 @@
 <script lang="ts">
   import { api, ApiError } from "../api/http";
   import type { KindInfo, PutResourceResponse } from "../api/types";
-  import { act, actions } from "../components/action.svelte";
+  import { act, actions, toast } from "../components/action.svelte";
   import Field from "../components/Field.svelte";
   import type { Checked } from "./check";
   import { deleteCommand, fileFor, putCommand } from "./commands";
   import Diff from "./Diff.svelte";
   import { allowed, noun, placeOf } from "./kinds";
-  import { pathOf, read } from "./read";
+  import { pathOf, read, readLatest } from "./read";
   import type { Content, Stored, Target } from "./types";
 
   interface Props {
@@ -35,8 +35,11 @@
 
   /** Ends the dialog if the resource is no longer at the version that the dialog showed. */
   async function requireUnchanged(before: Stored | null): Promise<void> {
-    const theirs = await read(kind, target, asValue);
+    const theirs = await readLatest(kind, target, asValue);
     if (theirs?.revision === before?.revision) return;
+    // A promotion changes only the revision, so the page has no conflict to show.
+    if (theirs?.text === before?.text)
+      toast(`Nothing was saved: the ${noun(kind)} has a new revision. Save it again.`, "warning");
     onconflict(theirs);
     actions.open?.close(false);
     throw new ApiError({ kind: "conflict", message: `the ${noun(kind)} has changed` });
@@ -60,7 +63,7 @@
       throw error;
     });
     await onwritten(write.target, response.header?.session_token ?? "");
-    const rollout = "A rollout has started. This page shows the new version once it has reached all proxies.";
+    const rollout = "A rollout has started. The new version becomes the policy once it has passed all steps.";
     return { warnings: response.rolling_out ? [...response.warnings, rollout] : response.warnings };
   }
 

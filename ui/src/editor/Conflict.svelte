@@ -21,9 +21,11 @@
     <p><strong>This {noun} was {theirs ? "changed" : "deleted"} while you were editing it.</strong></p>
     {#if theirs}
       <p>
-        <Name value={theirs.author || "Somebody"} /> changed it
-        <Time value={theirs.time} absent="" />{#if theirs.message}: <Name value={theirs.message} />{/if}
+        <Name value={theirs.author || "Somebody"} /> changed it{#if theirs.time}&nbsp;<Time
+            value={theirs.time}
+          />{/if}{#if theirs.message}: <Name value={theirs.message} />{/if}
       </p>
+      {#if theirs.pending}<p>Their version is rolling out.</p>{/if}
     {/if}
     <p>
       Your text is unchanged. If you keep it, saving {theirs ? "replaces their version" : `creates the ${noun} again`}.

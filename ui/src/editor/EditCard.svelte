@@ -17,7 +17,8 @@
   import { DraftStore, type Draft } from "./draft.svelte";
   import Editor from "./Editor.svelte";
   import { allowed, noun } from "./kinds";
-  import { read } from "./read";
+  import PendingNote from "./PendingNote.svelte";
+  import { readLatest } from "./read";
   import { languages, type Content, type Stored, type Target } from "./types";
 
   interface Props {
@@ -33,7 +34,7 @@
   }
   let { kind, target, asValue, stored, onread, oncreated }: Props = $props();
 
-  const drafts = untrack(() => new DraftStore(JSON.stringify([target, asValue])));
+  const drafts = untrack(() => new DraftStore(JSON.stringify([target, asValue]), target.name));
   const draft = $derived(drafts.value);
   const blank = $derived<Content>({ text: asValue ? "" : kind.example, language: asValue ? "text" : "yaml" });
   const content = $derived<Content>(draft ?? stored ?? blank);
@@ -66,7 +67,9 @@
 
   async function check(): Promise<Checked> {
     const number = ++checks;
-    const pending = asValue ? checkValue({ ...target, name }, content) : checkDocument(target, content);
+    const pending = asValue
+      ? checkValue({ ...target, name }, content)
+      : checkDocument(target, content, stored?.pending);
     const checked = await pending.catch((error): Checked => {
       const cause = ApiError.from(error);
       const message = `the text could not be checked: ${cause.message}`;
@@ -94,7 +97,7 @@
   async function written(at: Target, token: string): Promise<void> {
     if (target.name) {
       // If this read fails, the next live update shows the write.
-      await read(kind, target, asValue, token).then(onread, () => {});
+      await readLatest(kind, target, asValue, token).then(onread, () => {});
     }
     drafts.value = undefined;
     if (!target.name) oncreated?.(at);
@@ -111,6 +114,7 @@
     ondiscard={() => (drafts.value = undefined)}
   />
 {/if}
+{#if stored?.pending}<PendingNote revision={stored.revision} {writable} />{/if}
 {#if drafts.unstored}
   <p class="note warning" role="alert">
     Your text is too large or too confidential for the browser to store. Save it before you reload this page.

@@ -46,7 +46,11 @@
     ),
   );
   const selected = $derived(versions.at(position));
-  const oldest = $derived(position === versions.length - 1);
+  /** The position of the version in the store. Versions that were never promoted are not. */
+  const current = $derived(versions.findIndex(({ candidate }) => !candidate));
+  const previous = $derived(versions.slice(position + 1).find(({ candidate }) => !candidate));
+  const oldest = $derived(!previous && !selected?.candidate);
+  const restorable = $derived(position !== current && !selected?.deleted && selected?.candidate !== "pending");
   const home = $derived(versions.at(0)?.region);
   const isCopy = $derived(!!home && home !== localLabel());
   const selectedId = $derived(selected?.id);
@@ -55,19 +59,21 @@
   const both = (before?: PastVersion, after?: PastVersion) => Promise.all([contentOf(before), contentOf(after)]);
 
   // Versions never change, so a newer list is no reason to read them again.
-  const change = query(() => (selectedId ? untrack(() => both(versions[position + 1], selected)) : undefined));
+  const change = query(() => (selectedId ? untrack(() => both(previous, selected)) : undefined));
 
-  let rollback = $state.raw<[PastVersion, PastVersion]>();
+  let rollback = $state.raw<[PastVersion | undefined, PastVersion]>();
   const preview = query(() => rollback && both(...rollback));
   let message = $state("");
 
   async function restore(target: Target, version: PastVersion): Promise<void> {
-    const [newest] = versions;
-    const revision = info.data?.conditional_put && !newest.deleted ? newest.revision : undefined;
+    const newest = versions.find(({ candidate }) => !candidate || candidate === "pending");
+    const revision = info.data?.conditional_put && !newest?.deleted ? newest?.revision : undefined;
+    const effect = version.candidate ? "starts a rollout, because it was never promoted" : "takes effect at once";
+    const ends = newest?.candidate ? ` It replaces revision ${newest.revision}, which is rolling out.` : "";
     [rollback, message] = [[newest, version], ""];
     const done = await act({
       title: `Roll back ${name} to revision ${version.revision}?`,
-      text: "The content of that revision is written as a new version, and takes effect at once.",
+      text: `The content of that revision is written as a new version, and ${effect}.${ends}`,
       confirm: "Roll back",
       destructive: true,
       form,
@@ -106,7 +112,15 @@
                 >
                   <span class="row">
                     <strong>Revision {version.revision}</strong>
-                    {#if version.deleted}<Badge>Deleted</Badge>{:else if i === 0}<Badge tone="info">Current</Badge>{/if}
+                    {#if version.deleted}
+                      <Badge>Deleted</Badge>
+                    {:else if version.candidate}
+                      <Badge tone={version.candidate === "pending" ? "warning" : "neutral"}>
+                        {version.candidate[0].toUpperCase() + version.candidate.slice(1)}
+                      </Badge>
+                    {:else if i === current}
+                      <Badge tone="info">Current</Badge>
+                    {/if}
                   </span>
                   <small class="muted">
                     <Name value={version.author || "unknown"} /> · <Time value={version.time} />
@@ -122,7 +136,7 @@
                 {#if !oldest}Changes in revision {selected.revision}{:else if isCopy}Oldest version in this region{:else}Oldest
                   kept version{/if}
               </h3>
-              {#if position > 0 && !selected.deleted && allowed("put", target) && allowed("get", target)}
+              {#if restorable && allowed("put", target) && allowed("get", target)}
                 <button class="small" onclick={() => restore(target, selected)}>Roll back to this version</button>
               {/if}
             </div>

@@ -6,7 +6,7 @@
   import EditCard from "./EditCard.svelte";
   import History from "./History.svelte";
   import { allowed, concerns, targetOf } from "./kinds";
-  import { read } from "./read";
+  import { readLatest } from "./read";
   import StaleCopies from "./StaleCopies.svelte";
   import StaleHome from "./StaleHome.svelte";
   import type { Target } from "./types";
@@ -24,7 +24,7 @@
   // The key keeps the editor in place when other parameters of the URL change.
   const key = $derived(JSON.stringify(targetOf(kind, name)));
   const target = $derived(JSON.parse(key) as Target);
-  const current = query(() => (target.name ? read(kind, target, asValue) : undefined), {
+  const current = query(() => (target.name ? readLatest(kind, target, asValue) : undefined), {
     on: (change) => concerns(target, change),
   });
 </script>

@@ -45,8 +45,13 @@ function denial({ name }: Target, { message, hint }: Failure): Problem {
  * Validates a resource against the stored records. If the server cannot tell whether it is valid,
  * the write stays possible, because the server validates it again.
  */
-async function checkStored(target: Target, resource: unknown, locate: (failure: Failure) => Problem): Promise<Checked> {
-  const result = await post<CheckResourcesResponse>("/resource-check", { documents: [{ resource }] }).then(
+async function checkStored(
+  target: Target,
+  resource: unknown,
+  locate: (failure: Failure) => Problem,
+  at_once = false,
+): Promise<Checked> {
+  const result = await post<CheckResourcesResponse>("/resource-check", { documents: [{ resource }], at_once }).then(
     ({ results }) => results[0],
     (cause) => ({ error: ApiError.from(cause), warnings: [] }),
   );
@@ -87,8 +92,11 @@ function mismatch(target: Target, document: ParsedDocument): Problem | undefined
   return error(message, lineOf(document, changed));
 }
 
-/** Checks a resource in YAML. A target without a name stands for a new resource. */
-export async function checkDocument(target: Target, { text }: Content): Promise<Checked> {
+/**
+ * Checks a resource in YAML. A target without a name stands for a new resource. With `overPending`,
+ * the check ignores the running rollout, whose version the write is going to replace.
+ */
+export async function checkDocument(target: Target, { text }: Content, overPending = false): Promise<Checked> {
   const { documents, errors } = await post<ParseDocumentsResponse>("/document-parse", { text, ...placeOf(target) });
   if (errors.length) return { problems: errors.map((e) => error(describe(e), e.line, e.column)) };
   if (documents.length !== 1) {
@@ -99,8 +107,11 @@ export async function checkDocument(target: Target, { text }: Content): Promise<
   const wrong = mismatch(target, document);
   if (wrong) return { problems: [wrong] };
   const { kind, tenant, namespace, name } = document;
-  const checked = await checkStored({ kind, tenant, namespace, name }, document.document?.resource, (failure) =>
-    error(describe(failure), lineOf(document, fieldOf(failure))),
+  const checked = await checkStored(
+    { kind, tenant, namespace, name },
+    document.document?.resource,
+    (failure) => error(describe(failure), lineOf(document, fieldOf(failure))),
+    overPending,
   );
   return { ...checked, problems: [...checked.problems, ...document.warnings.map(warning)] };
 }

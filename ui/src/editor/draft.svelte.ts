@@ -2,6 +2,7 @@
 // write that storage to disk, so text that contains a secret stays in memory.
 import { session } from "../api/session.svelte";
 import { beforeLeave } from "../shell/router.svelte";
+import { looksConfidential } from "./confidential";
 import type { Content } from "./types";
 
 export interface Draft extends Content {
@@ -13,18 +14,15 @@ export interface Draft extends Content {
 
 const prefix = "supercluster.draft:";
 
-const confidential = /whsec_|PRIVATE KEY|secret["']?\s*[:=]/;
+const ownPrefix = (): string => `${prefix}${session.identity}:`;
 
-// Signing out or changing the user removes the drafts. An expired session keeps its user, so it does not.
-$effect.root(() => {
-  let owner: string | undefined;
-  $effect(() => {
-    if (owner !== undefined && owner !== session.user?.name) {
-      for (const key of Object.keys(sessionStorage)) if (key.startsWith(prefix)) sessionStorage.removeItem(key);
-    }
-    owner = session.user?.name;
-  });
-});
+/** Removes the drafts of everybody but the user. An expired session keeps its user, and so its drafts. */
+export function dropOtherDrafts(): void {
+  const own = ownPrefix();
+  for (const key of Object.keys(sessionStorage)) {
+    if (key.startsWith(prefix) && !key.startsWith(own)) sessionStorage.removeItem(key);
+  }
+}
 
 function restore(key: string): Draft | undefined {
   try {
@@ -39,12 +37,13 @@ function restore(key: string): Draft | undefined {
 export class DraftStore {
   #draft = $state.raw<Draft>();
   #key: string;
+  #name: string;
   #timer?: number;
   /** True if the draft is only in memory, because it contains a secret or the storage is full. */
   unstored = $state(false);
 
-  constructor(id: string) {
-    this.#key = prefix + id;
+  constructor(id: string, name: string) {
+    [this.#key, this.#name] = [ownPrefix() + id, name];
     this.#draft = restore(this.#key);
     $effect(() => {
       const unload = (event: Event): void => {
@@ -60,6 +59,7 @@ export class DraftStore {
       return () => {
         removeEventListener("beforeunload", unload);
         unguard();
+        clearTimeout(this.#timer);
       };
     });
   }
@@ -79,11 +79,11 @@ export class DraftStore {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     sessionStorage.removeItem(this.#key);
-    this.unstored = confidential.test(this.#draft?.text ?? "");
+    const draft = this.#draft;
+    this.unstored = !!draft && [this.#name, draft.name, draft.text, draft.base?.text ?? ""].some(looksConfidential);
     if (this.unstored) return;
     try {
-      if (this.#draft && session.user) sessionStorage.setItem(this.#key, JSON.stringify(this.#draft));
-      this.unstored = false;
+      if (draft && this.#key.startsWith(ownPrefix())) sessionStorage.setItem(this.#key, JSON.stringify(draft));
     } catch {
       this.unstored = true;
     }

@@ -38,8 +38,9 @@ export const allowed = (verb: string, target: Target): boolean | undefined =>
 
 /** Reports whether a change is about a target, or about any resource beside it if it has no name. */
 export const concerns = (target: Target, change: Target): boolean =>
-  change.kind === target.kind &&
-  (!target.name || change.name === target.name) &&
+  (change.kind === "rollout"
+    ? change.name === `${target.kind}/${target.name}`
+    : change.kind === target.kind && (!target.name || change.name === target.name)) &&
   (!target.tenant || change.tenant === target.tenant) &&
   (!target.namespace || change.namespace === target.namespace);
 

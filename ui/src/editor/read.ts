@@ -1,5 +1,6 @@
 // Reads resources and their history as text.
-import { api, ApiError, listAll, request, segment, type Params } from "../api/http";
+import { api, ApiError, listAll, request, segment, type Options, type Params } from "../api/http";
+import { policyKinds } from "../api/policies";
 import type {
   Config,
   FormatResourcesResponse,
@@ -8,6 +9,7 @@ import type {
   ListConfigHistoryResponse,
   ListResourceHistoryResponse,
   ListResourcesResponse,
+  ListRolloutsResponse,
   Meta,
   Resource,
   Source,
@@ -88,15 +90,56 @@ function absentAs<T>(value: T): (error: unknown) => T {
 
 /**
  * Reads a resource as YAML, or with `asValue` the value of a config entry. The result is null if it
- * does not exist. `session` is the token of a write that the read must include.
+ * does not exist. `options` are further parameters of the request.
  */
-export async function read(kind: KindInfo, target: Target, asValue: boolean, session = ""): Promise<Stored | null> {
-  const params = { ...placeOf(target), "read.session": session };
+export async function read(
+  kind: KindInfo,
+  target: Target,
+  asValue: boolean,
+  options: Params = {},
+): Promise<Stored | null> {
+  const params = { ...placeOf(target), ...options };
   const response = await api.get<GetResourceResponse>(`/resources/${pathOf(target)}`, params).catch(absentAs(null));
   const resource = response?.resource;
   if (!resource) return null;
   const content = asValue && resource.config ? valueOf(resource.config) : await yamlOf(resource);
   return { ...versionOf(kind, resource), ...content };
+}
+
+export const atHome = { "read.consistency": "CONSISTENCY_HOME" };
+
+/** Reads the new version of the last rollout of a policy. The result is null if there is no rollout. */
+export async function readCandidate(kind: KindInfo, target: Target, options: Options): Promise<Stored | null> {
+  const params = { ...placeOf(target), kind: kind.name, name: target.name, ...options.params };
+  const response = await request<ListRolloutsResponse>("GET", "/rollouts", { ...options, params }).catch(
+    absentAs(null),
+  );
+  const { candidate, state, revision = "" } = response?.rollouts.at(0) ?? {};
+  if (!candidate) return null;
+  const pending = ["ROLLOUT_STATE_RUNNING", "ROLLOUT_STATE_WAITING"].includes(String(state));
+  // A home that runs release 0.5.0 reports no revision.
+  return {
+    ...versionOf(kind, candidate),
+    revision: revision.replace(/^0$/, ""),
+    pending,
+    ...(await yamlOf(candidate)),
+  };
+}
+
+/** Reads the version that the next write replaces: the pending version of a policy, or else the stored one. */
+export async function readLatest(
+  kind: KindInfo,
+  target: Target,
+  asValue: boolean,
+  session = "",
+): Promise<Stored | null> {
+  // The page works without the home, or the permission to list. The server then rejects a write over a pending version.
+  const options = { params: atHome, signal: AbortSignal.timeout(3000) };
+  const [stored, candidate] = await Promise.all([
+    read(kind, target, asValue, { "read.session": session }),
+    policyKinds.some((name) => name === kind.name) ? readCandidate(kind, target, options).catch(() => null) : null,
+  ]);
+  return candidate?.pending && candidate.revision ? { ...candidate, region: stored?.region ?? "" } : stored;
 }
 
 /** Reads where a resource was written, and the age of the local copy. Without `mayGet`, it uses a list. */
@@ -112,6 +155,8 @@ export async function readCopy(kind: KindInfo, target: Target, mayGet: boolean):
 
 export interface PastVersion extends Version {
   deleted: boolean;
+  /** The state of a version of a policy that has not been promoted, such as "pending". It is empty for others. */
+  candidate: string;
   /** Reads the content once. It is empty for a deletion. */
   content(): Promise<Content>;
 }
@@ -138,18 +183,19 @@ export async function readHistory(kind: KindInfo, target: Target): Promise<PastV
   const listing =
     kind.name === "config"
       ? configHistory(target, { keys_only: true }).then((all) =>
-          all.map(({ config, deleted }) => ({ resource: config && asResource(config), deleted })),
+          all.map(({ config, deleted }) => ({ resource: config && asResource(config), deleted, candidate: undefined })),
         )
       : listAll(
           `/resource-history/${pathOf(target)}`,
           placeOf(target),
           (page: ListResourceHistoryResponse) => page.versions,
         );
-  return (await listing.catch(absentAs([]))).flatMap(({ resource, deleted }, position) => {
+  return (await listing.catch(absentAs([]))).flatMap(({ resource, deleted, candidate }, position) => {
     if (!resource) return [];
     const version = versionOf(kind, resource);
     let loaded: Content | undefined = deleted ? { text: "", language: "text" } : undefined;
     const load = () => (resource.config ? pastValue(target, version.id, position) : yamlOf(resource));
-    return { ...version, deleted, content: async () => (loaded ??= await load()) };
+    const state = candidate ? enumText(String(candidate), "CANDIDATE_STATE_") : "";
+    return { ...version, deleted, candidate: state, content: async () => (loaded ??= await load()) };
   });
 }

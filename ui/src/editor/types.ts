@@ -36,4 +36,7 @@ export interface Version {
   message: string;
 }
 
-export type Stored = Version & Content;
+export interface Stored extends Version, Content {
+  /** True for the new version of a running rollout. */
+  pending?: boolean;
+}

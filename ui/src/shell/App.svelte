@@ -1,14 +1,13 @@
 <script lang="ts">
-  import { untrack } from "svelte";
   import { notify } from "../api/changes.svelte";
   import { servers } from "../api/servers.svelte";
   import { session } from "../api/session.svelte";
-  import { actions } from "../components/action.svelte";
   import ActionDialog from "../components/ActionDialog.svelte";
   import Empty from "../components/Empty.svelte";
   import ErrorNote from "../components/ErrorNote.svelte";
   import Page from "../components/Page.svelte";
   import Toasts from "../components/Toasts.svelte";
+  import { dropOtherDrafts } from "../editor/draft.svelte";
   import RemotePage from "../remote/RemotePage.svelte";
   import Banners from "./Banners.svelte";
   import { pages, preloadPages } from "./pages";
@@ -25,8 +24,8 @@
   // A page that stayed open while the session was expired reads everything again.
   $effect(() => void (session.epoch > 1 && queueMicrotask(() => notify("all"))));
 
-  // The browser's history can select another region while the dialog of a local change is open.
-  $effect(() => void (remoteRegion() && actions.open && untrack(() => actions.open?.close(false))));
+  // Until the first credential is accepted, it is not known whose drafts the tab may keep.
+  $effect(() => void (session.epoch && dropOtherDrafts()));
 
   // Requests can fail over to another member, but files come only from the server that the tab was opened on.
   $effect(() => void (servers.several && setTimeout(preloadPages, 1000)));
@@ -39,42 +38,46 @@
 </script>
 
 {#if session.user}
-  <div class="app" inert={session.needsSignIn}>
-    <a class="skip" href="#main">Skip to the content</a>
-    <Sidebar bind:open={menu} />
-    <div class="column">
-      <TopBar bind:menu />
-      <main id="main" tabindex="-1" bind:this={main}>
-        <Banners />
-        {#key view}
-          <svelte:boundary onerror={(error) => console.error(error)}>
-            {#if page && remoteRegion()}
-              <RemotePage {page} region={remoteRegion()} />
-            {:else if typeof page?.component === "function"}
-              <page.component />
-            {:else if page}
-              {#await page.component.load()}
-                <p class="muted" role="status" aria-busy="true">Loading the page…</p>
-              {:then { default: Loaded }}
-                <Loaded />
-              {:catch error}
-                <Page title="This page could not be loaded"><ErrorNote {error} retry={() => location.reload()} /></Page>
-              {/await}
-            {:else}
-              <Page title="Page not found">
-                <Empty title="There is no page at this address">
-                  Check the address, or open the <a href={href([])}>overview</a>.
-                </Empty>
-              </Page>
-            {/if}
-            {#snippet failed(error, reset)}
-              <Page title="This page could not be displayed"><ErrorNote {error} retry={reset} /></Page>
-            {/snippet}
-          </svelte:boundary>
-        {/key}
-      </main>
+  {#key session.identity}
+    <div class="app" inert={session.needsSignIn}>
+      <a class="skip" href="#main">Skip to the content</a>
+      <Sidebar bind:open={menu} />
+      <div class="column">
+        <TopBar bind:menu />
+        <main id="main" tabindex="-1" bind:this={main}>
+          <Banners />
+          {#key view}
+            <svelte:boundary onerror={(error) => console.error(error)}>
+              {#if page && remoteRegion()}
+                <RemotePage {page} region={remoteRegion()} />
+              {:else if typeof page?.component === "function"}
+                <page.component />
+              {:else if page}
+                {#await page.component.load()}
+                  <p class="muted" role="status" aria-busy="true">Loading the page…</p>
+                {:then { default: Loaded }}
+                  <Loaded />
+                {:catch error}
+                  <Page title="This page could not be loaded">
+                    <ErrorNote {error} retry={() => location.reload()} />
+                  </Page>
+                {/await}
+              {:else}
+                <Page title="Page not found">
+                  <Empty title="There is no page at this address">
+                    Check the address, or open the <a href={href([])}>overview</a>.
+                  </Empty>
+                </Page>
+              {/if}
+              {#snippet failed(error, reset)}
+                <Page title="This page could not be displayed"><ErrorNote {error} retry={reset} /></Page>
+              {/snippet}
+            </svelte:boundary>
+          {/key}
+        </main>
+      </div>
     </div>
-  </div>
+  {/key}
   <ActionDialog />
   <Toasts />
 {:else if !session.needsSignIn}

@@ -59,7 +59,7 @@
       {#if servers.region}<p class="muted">Region {servers.region}</p>{/if}
     </div>
     {#if session.user}
-      <p class="note warning">Your session has ended. Sign in again to continue; unsaved changes are kept.</p>
+      <p class="note warning">Your session has ended. If you sign in as the same user, unsaved changes are kept.</p>
     {/if}
     {#if servers.proxied}
       <p>

@@ -1,6 +1,7 @@
 // The URL is the state of every view: /ui/PAGE/…?tenant=T&namespace=N&region=R&….
 import { queryString, segment, type Params } from "../api/http";
-import { localLabel, session } from "../api/session.svelte";
+import { localLabel, onOtherIdentity, session } from "../api/session.svelte";
+import { actions } from "../components/action.svelte";
 
 const base = "/ui";
 
@@ -78,6 +79,7 @@ export function beforeLeave(mayLeave: () => boolean): () => void {
 }
 
 function read(): void {
+  actions.open?.close(false);
   path = location.pathname;
   search = location.search;
 }
@@ -93,11 +95,20 @@ export function navigate(url: string, { replace = false } = {}): void {
 /** Changes parameters without adding to the browser's history, as for a filter. */
 export const setParams = (changed: Params): void => navigate(withParams(changed), { replace: true });
 
+/** Leaves nothing of the previous user: no dialog or message, and no tenant or name in the URL. */
+function startAgain(): void {
+  actions.open?.close(false);
+  actions.toasts = [];
+  navigate(`${base}/`, { replace: true });
+}
+
 export function startRouter(): void {
   read();
+  onOtherIdentity(startAgain);
   addEventListener("popstate", () => {
     if (location.pathname + location.search === path + search) return;
-    if (guards.every((mayLeave) => mayLeave())) read();
+    // The page must stay to show the result of a running action, which can be the only copy of a token.
+    if (!actions.busy && guards.every((mayLeave) => mayLeave())) read();
     else history.pushState(null, "", path + search);
   });
   document.addEventListener("click", (event) => {

@@ -12,7 +12,7 @@
   import { query } from "../../api/query.svelte";
   import { session } from "../../api/session.svelte";
   import type { DrainRegionResponse } from "../../api/types";
-  import { act, actions } from "../../components/action.svelte";
+  import { act } from "../../components/action.svelte";
   import { cli } from "../../components/cli";
   import ErrorNote from "../../components/ErrorNote.svelte";
   import Field from "../../components/Field.svelte";
@@ -55,9 +55,6 @@
       dry_run,
     });
   const preview = query(() => (shown && region ? send(true) : undefined));
-
-  // The dry run ends with the page, so the dialog must not outlast it.
-  $effect(() => () => void (shown && actions.open?.close(false)));
 
   export const open: Order = async (verb, place) => {
     const undrain = verb === "undrain";

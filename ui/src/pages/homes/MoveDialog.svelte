@@ -3,7 +3,7 @@
   import { query } from "../../api/query.svelte";
   import { session } from "../../api/session.svelte";
   import type { Placement } from "../../api/types";
-  import { act, actions } from "../../components/action.svelte";
+  import { act } from "../../components/action.svelte";
   import ErrorNote from "../../components/ErrorNote.svelte";
   import Field from "../../components/Field.svelte";
   import { count } from "../../components/format";
@@ -22,9 +22,6 @@
     ),
   );
   const plan = query(() => (placement && to ? move(placement, to, true) : undefined));
-
-  // The dry run ends with the page, so the dialog must not outlast it.
-  $effect(() => () => void (placement && actions.open?.close(false)));
 
   export async function open(row: Placement, target = ""): Promise<void> {
     [placement, to] = [row, target];

@@ -3,6 +3,7 @@
   import { onDestroy } from "svelte";
   import { may } from "../../api/access.svelte";
   import { api, segment } from "../../api/http";
+  import { session } from "../../api/session.svelte";
   import type { RevealSecretResponse, Secret, SecretValue } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Command from "../../components/Command.svelte";
@@ -23,6 +24,7 @@
     value = undefined;
   }
   onDestroy(hide);
+  $effect(() => void (session.needsSignIn && hide()));
 
   async function reveal(): Promise<void> {
     const { tenant, namespace, name, status } = secret;

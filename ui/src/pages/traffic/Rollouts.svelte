@@ -1,6 +1,6 @@
 <script lang="ts">
   import { may, maySome } from "../../api/access.svelte";
-  import { api, listAll } from "../../api/http";
+  import { api, ApiError, listAll } from "../../api/http";
   import { policyKinds } from "../../api/policies";
   import { query } from "../../api/query.svelte";
   import type { AnswerCounts, ListRolloutsResponse, RolloutStatus } from "../../api/types";
@@ -17,8 +17,11 @@
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
+  import { findKind, targetOf } from "../../editor/kinds";
+  import { atHome, readCandidate, read as readStored } from "../../editor/read";
   import StaleHome from "../../editor/StaleHome.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
+  import Candidate from "./Candidate.svelte";
 
   const answers = $derived(policyKinds.map((kind) => may("list", kind)));
   const limited = $derived(answers.includes(undefined) ? undefined : answers.includes(false));
@@ -37,7 +40,7 @@
     Stop: { text: "All proxies return to the old version. You can retry the rollout later.", done: "stopped" },
     Retry: { text: "The rollout starts again at its first step.", done: "restarted" },
     Discard: {
-      text: "The rollout and its record of the new version are deleted. The policy is unchanged.",
+      text: "The rollout is deleted. The policy is unchanged, and its history keeps the new version.",
       done: "discarded",
     },
   };
@@ -53,8 +56,26 @@
 
   let message = $state("");
 
-  async function control({ kind, name }: RolloutStatus, verb: Control): Promise<void> {
-    message = "";
+  async function readVersions({ kind, name }: RolloutStatus) {
+    const info = await findKind(kind);
+    const target = info && targetOf(info, name);
+    const candidate = target && (await readCandidate(info, target, {}));
+    if (!candidate) throw new ApiError({ kind: "not-found", message: "the rollout no longer exists" });
+    // A local copy can lag behind the home. It is used only if the home does not respond.
+    const stored = await readStored(info, target, false, atHome).catch(() => readStored(info, target, false));
+    return { candidate, stored };
+  }
+
+  /** The versions are read once, so that the dialog never changes to another version than the user has reviewed. */
+  let shown = $state.raw<{ rollout: RolloutStatus; loaded?: Awaited<ReturnType<typeof readVersions>> }>();
+  const readOnce = async (of: NonNullable<typeof shown>) => (of.loaded ??= await readVersions(of.rollout));
+  const versions = query(() => shown && readOnce(shown));
+
+  async function control(rollout: RolloutStatus, verb: Control): Promise<void> {
+    const { kind, name } = rollout;
+    [message, shown] = ["", { rollout }];
+    // A rollout can be stopped even if its version cannot be shown. Release 0.5.0 reports no revision.
+    const revision = () => (versions.data?.candidate ?? rollout).revision?.replace(/^0$/, "") || undefined;
     const action = `ROLLOUT_ACTION_${verb.toUpperCase()}`;
     await act({
       title: `${verb} the rollout of ${kind} ${name}?`,
@@ -62,10 +83,19 @@
       confirm: verb,
       destructive: verb === "Discard",
       form,
-      command: () => cli("rollout", verb.toLowerCase(), kind, name, !!message && ["-m", message], scopeFlags()),
-      run: () => api.post(`/rollouts/${kind}/${name}`, { ...scope, action, options: { message } }),
+      ready: () => !!versions.data || verb === "Stop" || verb === "Discard",
+      command: () =>
+        cli(
+          ["rollout", verb.toLowerCase(), kind, name],
+          !!revision() && ["--if-revision", revision()],
+          !!message && ["-m", message],
+          scopeFlags(),
+        ),
+      run: () =>
+        api.post(`/rollouts/${kind}/${name}`, { ...scope, action, expect_revision: revision(), options: { message } }),
       done: `The rollout was ${controls[verb].done}.`,
     });
+    shown = undefined;
     rollouts.refresh();
   }
 
@@ -77,6 +107,9 @@
 </script>
 
 {#snippet form()}
+  <Load query={versions}>
+    {#snippet children(loaded)}<Candidate {...loaded} />{/snippet}
+  </Load>
   <Field label="Reason" hint="Optional."><input bind:value={message} /></Field>
 {/snippet}
 
