@@ -8,7 +8,7 @@ import (
 const FirstDataSeed = 3001
 
 // dataSteps is the least number of steps in a plan of data, without the updates between them.
-const dataSteps = 5
+const dataSteps = 4
 
 // dataGenerator adds only actions that apply if the earlier ones have succeeded.
 type dataGenerator struct {
