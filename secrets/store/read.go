@@ -33,6 +33,25 @@ func (s *Store) Read(ctx context.Context, v *registry.View, ref registry.Ref, nu
 	return value, version, err
 }
 
+// ReadAll reads each active version of a secret, and returns the first error.
+func (s *Store) ReadAll(ctx context.Context, v *registry.View, ref registry.Ref) error {
+	m, ok := v.Secret(ref.NamespaceKey, ref.Name)
+	if !ok {
+		return ref.Missing(0)
+	}
+	for _, version := range m.Message.GetStatus().GetVersions() {
+		_, _, err := s.Read(ctx, v, ref, version.GetVersion())
+		if err == nil || secretspec.State(version, time.Now()) != secretspec.Active {
+			continue
+		}
+		if f, ok := fault.As(err); ok {
+			return fault.Wrap(f.Kind, err, "version %d: %s", version.GetVersion(), f.Message).WithHint("%s", f.Hint)
+		}
+		return err
+	}
+	return nil
+}
+
 // Retained returns a version in any state, or the current version for 0.
 func Retained(m *pb.Secret, number uint64) (*pb.SecretVersion, error) {
 	version := secretspec.Version(m, number)
@@ -55,19 +74,24 @@ func unreadable(m *pb.Secret, v *pb.SecretVersion, state string) error {
 	return e.WithHint("restore it with `supercluster secret undelete`")
 }
 
-// open reads and decrypts the record of a version that existed at a revision of the secret.
+// open reads and decrypts the record of a version that existed at a revision of the secret. It uses only modify revisions, because a
+// record that has moved keeps the create revision that another store gave it.
 func (s *Store) open(ctx context.Context, at place, version, revision uint64) (*pb.SecretValue, error) {
 	rec, found, _, err := s.region.Get(ctx, registry.SecretValueKey(at.key, version), 0, record.LevelLocal)
 	if err != nil {
 		return nil, err
 	}
-	if !found && version != Staged { // the metadata and the versions change together
-		if m, exists, _, err := s.region.Get(ctx, at.key, 0, record.LevelLocal); err == nil && exists && m.ModifyRevision == revision {
+	if !found || rec.ModifyRevision > revision {
+		// A write changes the metadata together with the versions. Only a move or a new key writes a version alone.
+		m, exists, _, err := s.region.Get(ctx, at.key, 0, record.LevelLocal)
+		switch {
+		case err != nil:
+			return nil, err
+		case !exists || m.ModifyRevision != revision || !found && version == Staged:
+			return nil, fault.New(fault.Conflict, "%s was modified concurrently", at.ref).WithHint("retry")
+		case !found:
 			return nil, damaged()
 		}
-	}
-	if !found || rec.CreateRevision > revision {
-		return nil, fault.New(fault.Conflict, "%s was modified concurrently", at.ref).WithHint("retry")
 	}
 	return s.decrypt(ctx, at.binding(version), at.tenant, rec.Value)
 }
