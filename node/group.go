@@ -49,6 +49,7 @@ func newGroupHost(
 		rpcs:  rpcs{noderpc.GroupConsent: host.HandleConsent, noderpc.GroupAccess: host.HandleFormer},
 		api: func(c *server.Config) {
 			c.Survival, c.Group, c.Rejoins, c.SecretParts.RekeyGroup = host, host, rejoins, host.Rekey
+			c.SecretParts.Unreadable = append(c.SecretParts.Unreadable, host.Unreadable)
 		},
 	}
 }

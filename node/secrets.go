@@ -48,6 +48,7 @@ func newKeyRing(e env, later *late) (encryption, feature) {
 		rpcs:  rpcs{noderpc.KeyRing: ring.Handle},
 		api: func(c *server.Config) {
 			c.SecretParts.Ring, c.SecretParts.Store, c.Secrets = ring, keys.store, keys.envelope
+			c.SecretParts.Unreadable = append(c.SecretParts.Unreadable, keys.data(e).Unreadable)
 		},
 		err: ring.Measure(e.meter("secrets")),
 	}

@@ -20,7 +20,10 @@ func healthy() *Survey {
 		Schedules:  &pb.ListScheduleStatusResponse{Schedules: []*pb.ScheduleStatus{{State: "ok"}}},
 	}
 	for _, name := range []string{"n1", "n2", "n3"} {
-		s.Status = &pb.GetStatusResponse{Leader: "n1", Secrets: &pb.SecretsStatus{}, Certificates: []*pb.Certificate{{NotAfter: timestamppb.New(s.Now.Add(time.Hour))}}}
+		s.Status = &pb.GetStatusResponse{
+			Leader: "n1", Secrets: &pb.SecretsStatus{AllRead: true},
+			Certificates: []*pb.Certificate{{NotAfter: timestamppb.New(s.Now.Add(time.Hour))}},
+		}
 		s.Nodes = append(s.Nodes, Node{
 			Member: &pb.Member{Node: &pb.Node{Name: name}, Alive: true}, Status: s.Status, Date: s.Now, Sent: s.Now, Received: s.Now,
 			Metrics: "process_max_fds 65535\nprocess_open_fds 9\nsupercluster_region_disk_free_bytes{a=\"b c\"} 1e+10\nsupercluster_region_disk_reserve_bytes 100\n",
@@ -43,6 +46,8 @@ func TestRegion_FindsEachFaultAndNothingElse(t *testing.T) {
 		{"", func(*Survey) {}},
 		{"", func(s *Survey) { s.Nodes[1].Received = s.Now.Add(time.Minute) }}, // a slow answer is no wrong clock
 		{"members failed", func(s *Survey) { s.Status.Leader = "" }},
+		{"secrets failed", func(s *Survey) { s.Status.Secrets.Unreadable = []string{`secret "db" cannot be read`} }},
+		{"secrets skipped", func(s *Survey) { s.Status.Secrets.AllRead = false }},
 		{"members failed", func(s *Survey) { s.Nodes[1].Member.Alive = false }},
 		{"members warning", func(s *Survey) { s.Nodes[1].Member.Role = "standby" }},
 		{"members warning", func(s *Survey) { s.Nodes = append(s.Nodes, s.Nodes[0]) }},

@@ -36,6 +36,14 @@ func (s *Survey) secrets(c *Check) {
 				c.Add(Failed, "this node cannot send the affected certificates to gateways: fix secrets.key and send SIGHUP to the node", "on %s, %s", n.Name(), problem)
 			}
 		}
+		for _, problem := range status.GetUnreadable() {
+			c.Add(Failed, "read it on another node; if none can, restore it from a backup, or write it again and destroy the damaged version",
+				"on %s, %s", n.Name(), problem)
+		}
+		if !status.GetAllRead() && !status.GetSealed() {
+			c.Add(Skipped, "upgrade the node if it runs an earlier version, or run `supercluster doctor` with a longer --timeout",
+				"%s has not read all stored secrets", n.Name())
+		}
 		if failing := n.total(rotationFailing); failing > 0 {
 			c.Add(Warning, "`supercluster secret list` marks them, and `secret get` shows the cause; see docs/guides/secret-rotation.md",
 				"secrets whose rotation is failing: %.0f", failing)
@@ -55,5 +63,5 @@ func (s *Survey) secrets(c *Check) {
 	if len(nodes) > 1 {
 		c.Add(Warning, advice, "secrets.key differs: %s", strings.Join(lines, "; "))
 	}
-	c.Pass("every node can decrypt all stored secrets")
+	c.Pass("every node can read all stored secrets")
 }

@@ -31,7 +31,7 @@ func (r *fakeRegion) sources(node string) Sources {
 	return Sources{
 		Node: node,
 		Own: func() *pb.GetStatusResponse {
-			return &pb.GetStatusResponse{Version: "v1", Secrets: &pb.SecretsStatus{}, Certificates: r.Status.GetCertificates()}
+			return &pb.GetStatusResponse{Version: "v1", Secrets: &pb.SecretsStatus{AllRead: true}, Certificates: r.Status.GetCertificates()}
 		},
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = fmt.Fprint(w, r.Nodes[0].Metrics, rbacInitialized+" 1\n", administratorExpiry+" +Inf\n", "requests{tenant=\"shop\"} 1\n")

@@ -1889,6 +1889,11 @@ paths:
                   description: Also lists deletions. A client that sets this must look at `deleted`.
                   schema:
                     type: boolean
+                - name: regional_data
+                  in: query
+                  description: Lists `data` instead of `records`.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -1921,6 +1926,11 @@ paths:
                   description: Includes only names with this prefix.
                   schema:
                     type: string
+                - name: regional_data
+                  in: query
+                  description: Also deletes the entries that `ListSuperseded` returns with `regional_data`.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -5476,6 +5486,11 @@ paths:
                   description: |-
                     Computes `state_hash` and `content_hash`, which reads the entire state. Only operators can
                      request this.
+                  schema:
+                    type: boolean
+                - name: read_secrets
+                  in: query
+                  description: Decrypts every version of every secret and transit key, and reports the result in `secrets`.
                   schema:
                     type: boolean
             responses:
@@ -14150,6 +14165,11 @@ components:
                 next_page_token:
                     type: string
                     description: The token for the next page. Empty on the last page.
+                data:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SupersededData'
+                    description: With `regional_data`, a page of at most 1,000 entries or about 1 MiB.
         ListTenantsResponse:
             type: object
             properties:
@@ -18631,6 +18651,16 @@ components:
                 kms:
                     type: string
                     description: The KMS key that the node is configured with. Empty if it has none.
+                unreadable:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        With `read_secrets`, the first of the secrets and transit keys that a client cannot read from
+                         this node, each with the cause.
+                all_read:
+                    type: boolean
+                    description: True if the node has tried to read all of them. It stops at half of the request's time limit.
             description: SecretsStatus reports whether a node can decrypt the secrets that its region stores.
         ServedCertificate:
             type: object
@@ -19418,6 +19448,29 @@ components:
                     type: boolean
                     description: Set if the former home had deleted the record. `kept` is absent then.
             description: Superseded pairs a record of a former home with the record that is in effect.
+        SupersededData:
+            type: object
+            properties:
+                region:
+                    type: string
+                    description: The region that it comes from.
+                kind:
+                    type: string
+                    description: One of `key`, `secret`, `certificate`, `transit-key` and `api-object`.
+                name:
+                    type: string
+                    format: bytes
+                value:
+                    type: string
+                    description: The value of a key that a backup has brought back.
+                    format: bytes
+                copy:
+                    type: boolean
+                    description: Set for a copy that a retirement has left. This region serves it until a client deletes it.
+            description: |-
+                SupersededData is a key, a secret or an object of the Vault, Consul or etcd API that another store
+                 serves. Either a backup has brought it back into a namespace that survives its region, or an
+                 abandoned retirement has left a copy of it.
         SurvivingNamespace:
             type: object
             properties:

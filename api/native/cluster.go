@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -45,7 +46,7 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 		Backup:       k.api.backups.status(),
 		Certificates: k.certificates(), VersionLevel: st.VersionLevel, NodesBehind: st.Behind, ManualFinish: st.ManualFinish,
 	}
-	resp.Secrets = k.secretsStatus(ctx)
+	resp.Secrets = k.secretsStatus(ctx, req.GetReadSecrets())
 	if st.Leaderless > 0 {
 		resp.Leaderless = durationpb.New(st.Leaderless)
 	}
@@ -195,8 +196,8 @@ func (k clusterService) nodeCertificates(ctx context.Context) map[string]*pb.Cer
 }
 
 // secretsStatus reports the secrets that this node cannot decrypt. It names records of all tenants,
-// so it is nil for a caller who may not list them.
-func (k clusterService) secretsStatus(ctx context.Context) *pb.SecretsStatus {
+// so it is nil for a caller who may not list them. With read, it also reads every stored secret.
+func (k clusterService) secretsStatus(ctx context.Context, read bool) *pb.SecretsStatus {
 	if !access.Decide(core.CallFrom(ctx).Principal, access.Request{Verb: access.VerbList, Kind: access.KindCluster}).Allow {
 		return nil
 	}
@@ -208,5 +209,23 @@ func (k clusterService) secretsStatus(ctx context.Context) *pb.SecretsStatus {
 	if ring := k.api.cfg.Ring; ring != nil {
 		ring.Status(ctx).AddTo(status)
 	}
+	if read && !status.GetSealed() {
+		k.readSecrets(ctx, status)
+	}
 	return status
+}
+
+// readSecrets uses half of the time that is left, so that the response still arrives.
+func (k clusterService) readSecrets(ctx context.Context, status *pb.SecretsStatus) {
+	within := time.Second
+	if deadline, ok := ctx.Deadline(); ok {
+		within = time.Until(deadline) / 2
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	status.AllRead = true
+	for _, unreadable := range k.api.cfg.Unreadable {
+		some, err := unreadable(ctx)
+		status.Unreadable, status.AllRead = append(status.Unreadable, some...), status.GetAllRead() && err == nil
+	}
 }

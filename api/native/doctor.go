@@ -97,7 +97,7 @@ func (k clusterService) ownStatus() *pb.GetStatusResponse {
 	status := k.basicStatus()
 	status.VersionLevel, status.Started = k.api.cfg.Region.Status().VersionLevel, timestamppb.New(k.api.started)
 	status.Certificates, status.Backup = k.certificates(), k.api.backups.status()
-	status.Secrets = k.secretsStatus(asSurveyor(context.Background()))
+	status.Secrets = k.secretsStatus(asSurveyor(context.Background()), true)
 	return status
 }
 

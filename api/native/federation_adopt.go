@@ -80,6 +80,13 @@ func (a adoptionService) ListSuperseded(ctx context.Context, req *pb.ListSuperse
 		return nil, err
 	}
 	resp.Header = header
+	for _, entry := range resp.GetData() {
+		request := core.On(access.VerbList, protectionOf(entry), in.Tenant, in.Namespace, req.GetPrefix())
+		request.Match = access.MatchPrefix
+		if err := core.CallFrom(ctx).Decide(request); err != nil {
+			return nil, err
+		}
+	}
 	show := func(rec *record.Record) (*pb.Resource, error) {
 		ref := registry.RefTo(rec.Key.Kind, in.Tenant, in.Namespace, rec.Key.Name)
 		// A denial names the prefix of the request, not the record.
@@ -104,23 +111,44 @@ func (a adoptionService) ListSuperseded(ctx context.Context, req *pb.ListSuperse
 	return resp, nil
 }
 
+// protectionOf returns the kind that a caller must be allowed to list in order to see an entry.
+func protectionOf(entry *pb.SupersededData) record.Kind {
+	switch entry.GetKind() {
+	case adoption.DataKey:
+		return record.KindKV
+	case record.KindCertificate.Name():
+		return record.KindCertificate
+	}
+	return record.KindSecret
+}
+
 // supersededPage reads one page. Its token holds the number of records before it, and their total,
 // by which a change of the list between two pages is noticed.
 func (a adoptionService) supersededPage(space adoption.Space, req *pb.ListSupersededRequest) ([]adoption.Superseded, *pb.ListSupersededResponse, error) {
-	p, err := pageOf(0, req.GetPageToken(), "superseded", req.GetTenant(), req.GetNamespace(), req.GetPrefix())
+	list := "superseded"
+	if req.GetRegionalData() {
+		list = "superseded data"
+	}
+	p, err := pageOf(0, req.GetPageToken(), list, req.GetTenant(), req.GetNamespace(), req.GetPrefix())
 	if err != nil {
 		return nil, nil, err
 	}
 	before := p.revision
-	all, total, err := a.api.cfg.Adopter.SupersededChanges(space, req.GetPrefix(), before, req.GetDeletions())
+	var all []adoption.Superseded
+	resp := &pb.ListSupersededResponse{}
+	if req.GetRegionalData() {
+		resp.Data, resp.Total, err = a.api.cfg.Adopter.SupersededData(space, req.GetPrefix(), before)
+	} else {
+		all, resp.Total, err = a.api.cfg.Adopter.SupersededChanges(space, req.GetPrefix(), before, req.GetDeletions())
+	}
 	if err != nil {
 		return nil, nil, err
 	}
-	resp, count := &pb.ListSupersededResponse{Total: total}, strconv.FormatUint(total, 10)
+	count := strconv.FormatUint(resp.GetTotal(), 10)
 	if before > 0 && p.last != count {
 		return nil, nil, fault.New(fault.Conflict, "the superseded records have changed since the first page was read").WithHint("restart the listing from the first page")
 	}
-	if before += uint64(len(all)); before < total {
+	if before += uint64(len(all) + len(resp.GetData())); before < resp.GetTotal() {
 		resp.NextPageToken = p.next(before, count)
 	}
 	return all, resp, nil
@@ -132,7 +160,11 @@ func (a adoptionService) DiscardSuperseded(ctx context.Context, req *pb.DiscardS
 		return nil, err
 	}
 	n, err := a.api.cfg.Adopter.Discard(ctx, space, req.GetPrefix(), a.writer(ctx))
-	return &pb.DiscardSupersededResponse{Discarded: n}, err
+	if err != nil || !req.GetRegionalData() {
+		return &pb.DiscardSupersededResponse{Discarded: n}, err
+	}
+	data, err := a.api.cfg.Adopter.DiscardData(ctx, space, req.GetPrefix(), a.writer(ctx))
+	return &pb.DiscardSupersededResponse{Discarded: n + data}, err
 }
 
 func (api *API) moveService() *move.Service {

@@ -86,6 +86,8 @@ type Config struct {
 	Secrets *envelope.Key
 	// Ring reports whether the node is sealed; may be nil.
 	Ring *keyring.Ring
+	// Unreadable has a function for each store of this node, which describes the secrets that a client cannot read from it.
+	Unreadable []func(context.Context) ([]string, error)
 
 	// SendTimeout limits how long a client may take to read one message of a backup.
 	SendTimeout time.Duration

@@ -29,6 +29,8 @@ type Parts struct {
 	Replicas *replica.Runner
 	// RekeyGroup, if set, has the group follow a rotation of this region's keys. It is called until it reports that it has.
 	RekeyGroup func(ctx context.Context, tenant string, target uint64) (finished bool, _ error)
+	// Unreadable has a function for each store of this node, which describes the secrets that a client cannot read from it.
+	Unreadable []func(context.Context) ([]string, error)
 }
 
 // Service implements SecretService.

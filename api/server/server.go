@@ -333,7 +333,7 @@ func (s *Server) createAPIs() (err error) {
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,
 		Certificates: cfg.Certificates, Secrets: cfg.Secrets, Ring: cfg.SecretParts.Ring, Stopping: s.stopping, Log: cfg.Log, Meter: cfg.Meter,
 		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout, Metrics: cfg.Metrics, Subscriptions: subscriptions,
-		Replicas: cfg.SecretParts.Replicas, Engines: cfg.SecretParts.Engines,
+		Replicas: cfg.SecretParts.Replicas, Engines: cfg.SecretParts.Engines, Unreadable: cfg.SecretParts.Unreadable,
 		SecretValues: &secrets.Service{Core: s.core, Parts: cfg.SecretParts},
 		KeyRing:      &secrets.KeyService{Core: s.core, Parts: cfg.SecretParts}, LocateToken: s.namespaceOfToken, CheckInGroup: s.checkInGroup,
 		MeshProblem: cfg.Mesh.Problem,

@@ -126,6 +126,12 @@ func (a *Adopter) eachDropped(r state.Reader, in Space, prefix string, visit fun
 		if regions == nil {
 			regions, err = state.Regions(r)
 		}
+		if p, ok := dataPartOf(head.Key); ok {
+			if p.hasLeft(regions) {
+				visit(head.Key, nil)
+			}
+			return err
+		}
 		if original, by, ok := deletionOf(head.Key); ok && by > 0 && int(by) <= len(regions) {
 			lost, err := undone(r, original, a.cfg.Peers.Name(regions[by-1].ID))
 			if err == nil {

@@ -87,6 +87,12 @@ func (a *Adopter) Problems(r state.Reader) (all []*pb.FederationProblem, err err
 		if err == nil && c.total > 0 {
 			err = report("", &c, "has records that a recovery or an adoption", "")
 		}
+		if err == nil {
+			c, err = dataSetAside(r, in)
+		}
+		if err == nil && c.total > 0 {
+			err = report("", &c, "has keys, secrets or logins that a restore or an abandoned retirement", "")
+		}
 		adopted := slices.ContainsFunc(ns.Placements, func(p record.Placement) bool {
 			return p.Home == state.AliasSelf && (p.From != 0 || p.Epoch > 1)
 		})
@@ -117,6 +123,14 @@ func (a *Adopter) setAsideHere(r state.Reader, in Space) (c setAside, err error)
 		if lost != nil {
 			c.add(lost.Kept.Key.Kind, lost.Kept.Deleted)
 		}
+	})
+	return c, err
+}
+
+func dataSetAside(r state.Reader, in Space) (c setAside, err error) {
+	err = eachData(r, in.records(record.KindDropped, record.ScopeRegion, ""), func(string, [16]byte) error {
+		c.total++
+		return nil
 	})
 	return c, err
 }

@@ -188,19 +188,25 @@ func (a *Adopter) Discard(ctx context.Context, in Space, prefix string, w record
 func (a *Adopter) discard(ctx context.Context, rng record.Range, w record.Writer) (n uint64, err error) {
 	rng.Limit, rng.KeysOnly = txnRecords, true
 	for {
-		txn, listed := &record.Txn{Shard: record.ShardData, Writer: w}, uint64(0)
+		txn, listed, more := &record.Txn{Shard: record.ShardData, Writer: w}, uint64(0), false
 		if err := a.cfg.Here.Read(func(r state.Reader) error {
 			found, err := state.ReadRange(r, rng, 0)
 			for i := range found.Records {
-				txn.Then, rng.From = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: found.Records[i].Key}), found.Records[i].Key.Name
+				rng.From, more = found.Records[i].Key.Name+"\x00", true
+				if _, isData := dataPartOf(found.Records[i].Key); isData { // the client may not have listed it
+					continue
+				}
+				txn.Then, listed = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: found.Records[i].Key}), listed+1
 				if err == nil {
 					err = endLeftover(r, txn, found.Records[i].Key)
 				}
 			}
-			listed = uint64(len(found.Records))
 			return err
-		}); err != nil || len(txn.Then) == 0 {
+		}); err != nil || !more {
 			return n, err
+		}
+		if listed == 0 {
+			continue
 		}
 		if _, err := a.cfg.Here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn}); err != nil {
 			return n, err

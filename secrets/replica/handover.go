@@ -115,12 +115,17 @@ func (r *Runner) AnswerHandover(ctx context.Context, from [16]byte, tenant uint3
 	return result, nil
 }
 
-// inherit adopts a copy if it has everything that its home has released.
+// inherit adopts a copy if it has everything that its home has released, and can decrypt it.
 func (r *Runner) inherit(ctx context.Context, id secretID, ref registry.Ref, home string, version uint64, call *pb.SecretHandover) error {
 	if out, err := r.receive(ctx, id); err != nil {
 		return err
 	} else if out.problem.reason == reasonUnstored || out.problem.reason == reasonDetached {
 		return errWaiting
+	}
+	if err := r.cfg.Store.ReadAll(ctx, r.cfg.Views.View(), ref); fault.Is(err, fault.Conflict) {
+		return errChanged
+	} else if err != nil {
+		return err
 	}
 	w := write("handed over by its home")
 	w.Writer.Actor = call.GetPrincipal() + "@" + regionName(r.cfg.Views.View(), home)

@@ -56,9 +56,12 @@ func TestRetireData_WithdrawalLeavesWhatTheHomeUses(t *testing.T) {
 		{"GET sys/policies/acl/unused", "", 404, ""},
 		{"GET auth/approle/role/unused", "", 404, ""},
 	})
+	dc2.run("federation superseded", "transit/keys/cards", "vault/policy/rewritten", "a copy, in use here")
+	dc2.run("federation status -o json", "superseded-records")
 	dc1.run("!"+retireWithData, `in region dc2: "vault/policy/rewritten" (`)
 	to.want(t, "DELETE sys/policies/acl/rewritten", "", 204, "")
 	dc1.run(retireWithData, "all peers have removed")
+	dc2.run("federation superseded", "0 of 0")
 	moving.worksAt(t, to)
 	issued.want(t, "GET secret/data/roles/cards", "", 200, "of cards")
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/secrets/store"
 )
 
 const (
@@ -214,4 +216,26 @@ func (s *Space) loadMaterial(ctx context.Context, m *Mount, k *Key, version int)
 	}
 	value, err := s.engines.store.Unseal(ctx, s.tenantUID, s.in.Namespace, rec.Key.Name, rec.Value)
 	return value.GetBinaryFields()[materialField], err
+}
+
+// ReadKey loads each version of the Key in a record, as a request does, and returns the first error. Its mount need not exist yet.
+func ReadKey(ctx context.Context, secrets *store.Store, v *registry.View, in registry.NamespaceKey, rec *record.Record) error {
+	var k Key
+	if err := decode(rec, &k); err != nil {
+		return err
+	}
+	tenant, _ := v.Tenant(in.Tenant)
+	s := &Space{engines: &Engines{store: secrets}, in: in, base: rec.Key, tenantUID: tenant.GetUid()}
+	mount, _, _ := strings.Cut(strings.TrimPrefix(rec.Key.Name, "mount/"), "/")
+	k.MinDecryption = 0 // a client can lower it again
+	for _, version := range slices.Sorted(maps.Keys(k.Versions())) {
+		material, err := s.loadMaterial(ctx, &Mount{ID: mount}, &k, version)
+		if fault.Is(err, fault.Invalid) || err == nil && len(material) != keySizes[k.Type] {
+			return fault.New(fault.Corrupt, "version %d is missing or damaged", version)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -87,7 +87,9 @@ func (c *Copy) copy(ctx context.Context, w *Writer, rec *record.Record) error {
 	}
 	if old != nil && old.CreateRevision == x.CreateRevision && old.Version == x.Version {
 		if have, err := c.To.export(ctx, old); err == nil && have.sameContent(x) {
-			return nil
+			if outdated, err := c.outdatedForPrevious(rec, old); !outdated {
+				return err
+			}
 		}
 	}
 	return w.Put(ctx, x)

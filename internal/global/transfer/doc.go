@@ -12,6 +12,7 @@
 //	I2 a write fails unless the namespace has the hold that the caller expects
 //	I3 the versions of a secret arrive before its metadata
 //	I4 the receiver lists what a retiring region adds before it stores that, and a withdrawal deletes nothing else
+//	I5 the last copy and each call of a merge succeed only after the destination has read the records as a client would
 //
 // A Store is safe for concurrent use, and a Space is not.
 package transfer

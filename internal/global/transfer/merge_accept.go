@@ -46,6 +46,8 @@ type Merged struct {
 	Room  Room   `json:"room,omitzero"`
 	// KeepsRoot is set if etcd's user root of the sender is left out, because the receiver has its own.
 	KeepsRoot bool `json:"keeps_root,omitempty"`
+	// Proves is set by a receiver that reads the items of each write as a client would, before it responds.
+	Proves bool `json:"proves,omitempty"`
 	// More is set if a withdrawal has not ended. List then may name its next step, which Space.Confirm must answer for Copies.
 	More   bool     `json:"more,omitempty"`
 	List   string   `json:"list,omitempty"`
@@ -85,6 +87,8 @@ type merging struct {
 	renames, accessors map[string]string
 	templates          *strings.Replacer
 	changes            []edited
+	// present has the items that the receiver had already, and staying the copies that a withdrawal leaves.
+	present, staying []ID
 	// mark stores how far a run has come, together with the changes.
 	mark *record.TxnOp
 }
@@ -100,7 +104,7 @@ type edited struct {
 
 // Accept checks or writes one call of a merge. The view must be current.
 func (s *Space) Accept(ctx context.Context, call Merge, from Sender) (_ Merged, err error) {
-	m, opening := &merging{Space: s, Merge: call, sender: from}, len(call.Items) == 0
+	m, opening := &merging{Space: s, Merge: call, Merged: Merged{Proves: true}, sender: from}, len(call.Items) == 0
 	if call.From.Revision > maxRevision || len(call.Items) > batchRecords || len(call.From.Methods) > maxMethods {
 		return m.Merged, fault.New(fault.Invalid, "the revision or the number of records is too high")
 	}
@@ -121,16 +125,29 @@ func (s *Space) Accept(ctx context.Context, call Merge, from Sender) (_ Merged, 
 		n, _, err = state.Count(s.rows, s.tenant, 0)
 		m.Room.Used, m.Room.Limit = n.Usage, record.Usage(n.Quota[:len(n.Usage)])
 	}
-	if err != nil || len(m.Conflicts) > 0 || !call.Write || len(m.changes) == 0 {
+	if err != nil || len(m.Conflicts) > 0 || !call.Write {
 		return m.Merged, err
 	}
-	if err = m.Room.Check(); err == nil && !from.Member {
-		err = m.noteArrivals(ctx)
-	}
-	if err == nil {
-		err = m.write(ctx, cmp.Or(m.own.EtcdEnabledAt, m.From.EtcdEnabledAt))
+	if err = m.store(ctx); err == nil {
+		err = m.prove(ctx)
 	}
 	return m.Merged, err
+}
+
+// store writes the planned changes of a merge.
+func (m *merging) store(ctx context.Context) error {
+	if len(m.changes) == 0 {
+		return nil
+	}
+	if err := m.Room.Check(); err != nil {
+		return err
+	}
+	if !m.sender.Member {
+		if err := m.noteArrivals(ctx); err != nil {
+			return err
+		}
+	}
+	return m.write(ctx, cmp.Or(m.own.EtcdEnabledAt, m.From.EtcdEnabledAt))
 }
 
 // open compares the outlines. For a write, it then raises the revision, so that fencing tokens keep increasing.
@@ -178,7 +195,8 @@ func (m *merging) plan(ctx context.Context, p Parcel) error {
 		}
 		return err
 	case x.Kind == record.KindSecretValue: // a version never changes, and a comparison would let the sender test guesses
-		if old.CreateRevision == x.CreateRevision {
+		if old.CreateRevision == x.CreateRevision { // if that is a coincidence, the metadata conflicts
+			m.present = append(m.present, x.ID)
 			return nil
 		}
 	case x.Kind == record.KindSetting && strings.HasPrefix(x.Name, methodPrefix):
@@ -197,6 +215,7 @@ func (m *merging) plan(ctx context.Context, p Parcel) error {
 		// The tokens of a login method name the revision at which it was created.
 		ownsTokens := x.Kind == record.KindSetting && strings.HasPrefix(x.Name, consulRealm+"auth-method/")
 		if have.sameContent(x) && (!ownsTokens || have.CreateRevision == x.CreateRevision) {
+			m.present = append(m.present, x.ID)
 			return nil
 		}
 	}

@@ -19,6 +19,8 @@ type Result struct {
 	Obstacle          string
 	Widens, KeepsRoot bool
 	Room              Room
+	// Unproved is set if the receiver runs a release that does not prove that it serves what it has stored.
+	Unproved bool
 
 	conflicts []string
 	more      int
@@ -34,7 +36,7 @@ func (r *Result) Conflicts() string {
 
 func (r *Result) add(answer Merged) {
 	r.Obstacle, r.Widens = answer.Obstacle, r.Widens || answer.Widens
-	r.KeepsRoot = r.KeepsRoot || answer.KeepsRoot
+	r.KeepsRoot, r.Unproved = r.KeepsRoot || answer.KeepsRoot, r.Unproved || !answer.Proves
 	r.Room.Used, r.Room.Limit = answer.Room.Used, answer.Room.Limit
 	for l, adds := range answer.Room.Adds {
 		r.Room.Adds[l] += adds

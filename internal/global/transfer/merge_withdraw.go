@@ -189,6 +189,9 @@ func (s *Space) Withdraw(ctx context.Context, call Merge, from Sender) (_ Merged
 		m.own.EtcdEnabledAt = 0
 	}
 	if err == nil {
+		err = m.listCopies(ctx)
+	}
+	if err == nil {
 		err = m.write(ctx, m.own.EtcdEnabledAt)
 	}
 	if err == nil {
@@ -214,7 +217,7 @@ func (m *merging) planWithdrawal(all []arrival) error {
 		case !m.keeps(a, old, m.Has[i], needs):
 			m.changes = append(m.changes, edited{Item: &Item{ID: a.id()}, revision: old.ModifyRevision, deletes: true})
 		case m.stageOf(a.id()) != stageParts:
-			m.Stay = append(m.Stay, m.show(a.id()))
+			m.Stay, m.staying = append(m.Stay, m.show(a.id())), append(m.staying, a.id())
 		}
 	}
 	return nil

@@ -158,7 +158,10 @@ func (j job) copyAll(ctx context.Context) error {
 	if j.others != "" { // their originals arrive later
 		c.Adapt = c.From.WithoutCopiesFrom(strings.Fields(j.others))
 	}
-	if err := c.Run(ctx); err != nil || j.state != stateDisabling || j.step != stepFinish {
+	if err := c.Run(ctx); err != nil || j.step != stepFinish {
+		return err
+	}
+	if err := c.Prove(ctx); err != nil || j.state != stateDisabling {
 		return err
 	}
 	return h.markMirror(ctx, j.ns, epoch, false)
@@ -192,6 +195,9 @@ func (j job) prepare(ctx context.Context, epoch uint64) error {
 	if !inGroup {
 		return waiting("the region has not learned that the group is the home of the namespace")
 	}
+	if err := h.setAsideRestored(ctx, j.ns); err != nil {
+		return err
+	}
 	if err := placeHold(ctx, h.cfg.Region, hold, "federation"); err != nil {
 		return err
 	}
@@ -208,7 +214,7 @@ func (j job) report(ctx context.Context, step, text string) error {
 		if now, _ := j.jobOf(j.ns, s); err != nil || now != j || s.Step == step && s.Copying == text {
 			return err
 		}
-		s.Step, s.Copying = step, text
+		s.Step, s.Copying, s.Proved = step, text, step == stepFinished
 		if j.merges() && step != j.step {
 			s.Turn++
 		}

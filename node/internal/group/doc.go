@@ -16,7 +16,7 @@
 //	I4 the files of a replica are deleted only after its successor has caught up, the group has been removed, or the region
 //	   has left it
 //	I5 only a restore begins another history; a replica talks to none of another history, and stops when it learns of a later one
-//	I6 a store deletes the data of a namespace only after the setting says that the other one has it
+//	I6 a store deletes the data of a namespace only after the setting says that the other one has proved that it serves it
 //	I7 the witness never gets a root key, and a root key is used only after two members have stored it
 //	I8 the group's document has its members; the replicas of a leaving region are removed only after each member has a voter
 //

@@ -320,7 +320,11 @@ func (c *change) giveBack(ctx context.Context) error {
 		}
 		c.Step = stepFinished
 	case stepFinished:
-		if _, err := c.checkReturn(c.name, c.Home); err != nil { // of the writes just before the hold
+		data, err := c.checkReturn(c.name, c.Home) // of the writes just before the hold
+		if err != nil {
+			return err
+		}
+		if err := c.checkProved(data); err != nil {
 			return err
 		}
 		c.Stored, c.Source, c.Step = false, c.Home, ""

@@ -114,7 +114,7 @@ func (j job) updateMirror(ctx context.Context, only []transfer.ID) (err error) {
 	}
 	defer c.From.Close()
 	// A higher epoch belongs to a later change. A restored group can also claim a namespace that has long returned.
-	if _, inGroup := h.holdIn(j.ns, 0); !inGroup || c.To.Hold == 0 || c.To.Hold > j.id {
+	if _, inGroup := h.holdIn(j.ns, 0); !inGroup || c.To.Hold <= unreviewedHold || c.To.Hold > j.id {
 		return errChanged
 	}
 	if now, err := j.load(); err != nil || !now.of(j.ns).Stored || now.of(j.ns).ID != j.id || now.of(j.ns).returnsTo(h.self) {

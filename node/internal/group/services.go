@@ -125,3 +125,13 @@ func (h *Host) Secrets(ns registry.NamespaceKey) (*store.Store, error) {
 	}
 	return nil, cmp.Or(err, error(errStopping))
 }
+
+// Unreadable describes the secrets and transit keys of the group that this server cannot read. Problems reports a replica that is
+// sealed or does not run.
+func (h *Host) Unreadable(ctx context.Context) ([]string, error) {
+	r := h.replica.Load()
+	if r == nil || r.api.Load() == nil || !registry.HoldsKeys(r.members(), h.self) || r.ring.LocksData() {
+		return nil, nil
+	}
+	return r.data.Unreadable(ctx)
+}

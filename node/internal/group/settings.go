@@ -61,6 +61,8 @@ type setting struct {
 	Others string `json:"others,omitempty"`
 	Turn   int    `json:"turn,omitempty"`
 	Step   string `json:"step,omitempty"`
+	// Proved is set with stepFinished by a region that has read the data back from its destination. Release 0.5.0 does not.
+	Proved bool `json:"proved,omitempty"`
 	// Copying is the progress of a pass, or its last error.
 	Copying string `json:"copying,omitempty"`
 	// Waiting is what the change or the holds are waiting for. Failure is why the change was given up.

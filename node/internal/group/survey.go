@@ -86,6 +86,9 @@ func (h *Host) holdData(ctx context.Context, group [16]byte, in registry.Namespa
 	if err := check(); err != nil {
 		return err
 	}
+	if q.Stored && held <= unreviewedHold {
+		return h.holdStored(ctx, group, in, hold, check)
+	}
 	if err := h.holdFor(ctx, group, hold); err != nil || held != 0 {
 		return err
 	}

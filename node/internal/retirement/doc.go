@@ -12,6 +12,7 @@
 //	I4 only the copies of a run whose freeze has ended are withdrawn, and no later run sends before that is done
 //	I5 a copy other than a credential is deleted only if the sender has just confirmed its original, and nothing that stays needs it
 //	I6 while a run is stored, its namespace does not move to a group, and no peer retires
+//	I7 the region leaves only after the new home has proved that it serves each record, unless that cannot and the order has Force
 //
 // A Mover is safe for concurrent use.
 package retirement

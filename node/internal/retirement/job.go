@@ -170,6 +170,9 @@ func (j *job) merge(ctx context.Context, n namespace, write bool) error {
 		j.describe(n, offer, &result)
 		err = j.checkRoom(n, result.Room)
 	}
+	if err == nil && result.Unproved {
+		err = j.checkUnproved()
+	}
 	return j.explain(n, &result, err)
 }
 

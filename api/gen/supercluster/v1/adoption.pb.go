@@ -75,7 +75,7 @@ func (x AdoptionStep_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AdoptionStep_Kind.Descriptor instead.
 func (AdoptionStep_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{11, 0}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type AdoptRequest struct {
@@ -210,7 +210,9 @@ type ListSupersededRequest struct {
 	// The `next_page_token` of the previous response.
 	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Also lists deletions. A client that sets this must look at `deleted`.
-	Deletions     bool `protobuf:"varint,5,opt,name=deletions,proto3" json:"deletions,omitempty"`
+	Deletions bool `protobuf:"varint,5,opt,name=deletions,proto3" json:"deletions,omitempty"`
+	// Lists `data` instead of `records`.
+	RegionalData  bool `protobuf:"varint,6,opt,name=regional_data,json=regionalData,proto3" json:"regional_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -280,6 +282,13 @@ func (x *ListSupersededRequest) GetDeletions() bool {
 	return false
 }
 
+func (x *ListSupersededRequest) GetRegionalData() bool {
+	if x != nil {
+		return x.RegionalData
+	}
+	return false
+}
+
 type ListSupersededResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A page of at most 1,000 records or about 1 MiB.
@@ -288,6 +297,8 @@ type ListSupersededResponse struct {
 	Header  *ReadHeader   `protobuf:"bytes,3,opt,name=header,proto3" json:"header,omitempty"`
 	// The token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,4,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// With `regional_data`, a page of at most 1,000 entries or about 1 MiB.
+	Data          []*SupersededData `protobuf:"bytes,5,rep,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +361,96 @@ func (x *ListSupersededResponse) GetNextPageToken() string {
 	return ""
 }
 
+func (x *ListSupersededResponse) GetData() []*SupersededData {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+// SupersededData is a key, a secret or an object of the Vault, Consul or etcd API that another store
+// serves. Either a backup has brought it back into a namespace that survives its region, or an
+// abandoned retirement has left a copy of it.
+type SupersededData struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The region that it comes from.
+	Region string `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	// One of `key`, `secret`, `certificate`, `transit-key` and `api-object`.
+	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name []byte `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// The value of a key that a backup has brought back.
+	Value []byte `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
+	// Set for a copy that a retirement has left. This region serves it until a client deletes it.
+	Copy          bool `protobuf:"varint,5,opt,name=copy,proto3" json:"copy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SupersededData) Reset() {
+	*x = SupersededData{}
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SupersededData) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SupersededData) ProtoMessage() {}
+
+func (x *SupersededData) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SupersededData.ProtoReflect.Descriptor instead.
+func (*SupersededData) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SupersededData) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *SupersededData) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *SupersededData) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *SupersededData) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *SupersededData) GetCopy() bool {
+	if x != nil {
+		return x.Copy
+	}
+	return false
+}
+
 // Superseded pairs a record of a former home with the record that is in effect.
 type Superseded struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -367,7 +468,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[4]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -379,7 +480,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[4]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -392,7 +493,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Superseded) GetRegion() string {
@@ -428,14 +529,16 @@ type DiscardSupersededRequest struct {
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// Includes only names with this prefix.
-	Prefix        string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Prefix string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Also deletes the entries that `ListSuperseded` returns with `regional_data`.
+	RegionalData  bool `protobuf:"varint,4,opt,name=regional_data,json=regionalData,proto3" json:"regional_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DiscardSupersededRequest) Reset() {
 	*x = DiscardSupersededRequest{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[5]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -447,7 +550,7 @@ func (x *DiscardSupersededRequest) String() string {
 func (*DiscardSupersededRequest) ProtoMessage() {}
 
 func (x *DiscardSupersededRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[5]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -460,7 +563,7 @@ func (x *DiscardSupersededRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscardSupersededRequest.ProtoReflect.Descriptor instead.
 func (*DiscardSupersededRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DiscardSupersededRequest) GetTenant() string {
@@ -484,6 +587,13 @@ func (x *DiscardSupersededRequest) GetPrefix() string {
 	return ""
 }
 
+func (x *DiscardSupersededRequest) GetRegionalData() bool {
+	if x != nil {
+		return x.RegionalData
+	}
+	return false
+}
+
 type DiscardSupersededResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Discarded     uint64                 `protobuf:"varint,1,opt,name=discarded,proto3" json:"discarded,omitempty"`
@@ -493,7 +603,7 @@ type DiscardSupersededResponse struct {
 
 func (x *DiscardSupersededResponse) Reset() {
 	*x = DiscardSupersededResponse{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[6]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +615,7 @@ func (x *DiscardSupersededResponse) String() string {
 func (*DiscardSupersededResponse) ProtoMessage() {}
 
 func (x *DiscardSupersededResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[6]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +628,7 @@ func (x *DiscardSupersededResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscardSupersededResponse.ProtoReflect.Descriptor instead.
 func (*DiscardSupersededResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DiscardSupersededResponse) GetDiscarded() uint64 {
@@ -552,7 +662,7 @@ type StoredAdoption struct {
 
 func (x *StoredAdoption) Reset() {
 	*x = StoredAdoption{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[7]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -564,7 +674,7 @@ func (x *StoredAdoption) String() string {
 func (*StoredAdoption) ProtoMessage() {}
 
 func (x *StoredAdoption) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[7]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -577,7 +687,7 @@ func (x *StoredAdoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAdoption.ProtoReflect.Descriptor instead.
 func (*StoredAdoption) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StoredAdoption) GetFrom() []byte {
@@ -647,7 +757,7 @@ type MoveState struct {
 
 func (x *MoveState) Reset() {
 	*x = MoveState{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -659,7 +769,7 @@ func (x *MoveState) String() string {
 func (*MoveState) ProtoMessage() {}
 
 func (x *MoveState) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -672,7 +782,7 @@ func (x *MoveState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
 func (*MoveState) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MoveState) GetAttempts() int64 {
@@ -724,7 +834,7 @@ type MoveRelease struct {
 
 func (x *MoveRelease) Reset() {
 	*x = MoveRelease{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +846,7 @@ func (x *MoveRelease) String() string {
 func (*MoveRelease) ProtoMessage() {}
 
 func (x *MoveRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +859,7 @@ func (x *MoveRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRelease.ProtoReflect.Descriptor instead.
 func (*MoveRelease) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MoveRelease) GetStep() *AdoptionStep {
@@ -796,7 +906,7 @@ type MoveAttempt struct {
 
 func (x *MoveAttempt) Reset() {
 	*x = MoveAttempt{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[10]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +918,7 @@ func (x *MoveAttempt) String() string {
 func (*MoveAttempt) ProtoMessage() {}
 
 func (x *MoveAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[10]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +931,7 @@ func (x *MoveAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveAttempt.ProtoReflect.Descriptor instead.
 func (*MoveAttempt) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MoveAttempt) GetRegion() []byte {
@@ -880,7 +990,7 @@ type AdoptionStep struct {
 
 func (x *AdoptionStep) Reset() {
 	*x = AdoptionStep{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[11]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -892,7 +1002,7 @@ func (x *AdoptionStep) String() string {
 func (*AdoptionStep) ProtoMessage() {}
 
 func (x *AdoptionStep) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[11]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -905,7 +1015,7 @@ func (x *AdoptionStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptionStep.ProtoReflect.Descriptor instead.
 func (*AdoptionStep) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AdoptionStep) GetFrom() []byte {
@@ -961,7 +1071,7 @@ type AdoptedPosition struct {
 
 func (x *AdoptedPosition) Reset() {
 	*x = AdoptedPosition{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[12]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1083,7 @@ func (x *AdoptedPosition) String() string {
 func (*AdoptedPosition) ProtoMessage() {}
 
 func (x *AdoptedPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[12]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1096,7 @@ func (x *AdoptedPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptedPosition.ProtoReflect.Descriptor instead.
 func (*AdoptedPosition) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AdoptedPosition) GetIncarnation() uint64 {
@@ -1015,29 +1125,38 @@ const file_supercluster_v1_adoption_proto_rawDesc = "" +
 	"\tplacement\x18\x01 \x01(\v2\x1a.supercluster.v1.PlacementR\tplacement\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x18\n" +
 	"\arecords\x18\x03 \x01(\x04R\arecords\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xc8\x01\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xed\x01\n" +
 	"\x15ListSupersededRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
 	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\x12'\n" +
 	"\n" +
 	"page_token\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\x12\x1c\n" +
-	"\tdeletions\x18\x05 \x01(\bR\tdeletions\"\xc2\x01\n" +
+	"\tdeletions\x18\x05 \x01(\bR\tdeletions\x12#\n" +
+	"\rregional_data\x18\x06 \x01(\bR\fregionalData\"\xf7\x01\n" +
 	"\x16ListSupersededResponse\x125\n" +
 	"\arecords\x18\x01 \x03(\v2\x1b.supercluster.v1.SupersededR\arecords\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x123\n" +
 	"\x06header\x18\x03 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12&\n" +
-	"\x0fnext_page_token\x18\x04 \x01(\tR\rnextPageToken\"\xa2\x01\n" +
+	"\x0fnext_page_token\x18\x04 \x01(\tR\rnextPageToken\x123\n" +
+	"\x04data\x18\x05 \x03(\v2\x1f.supercluster.v1.SupersededDataR\x04data\"z\n" +
+	"\x0eSupersededData\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\fR\x04name\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\fR\x05value\x12\x12\n" +
+	"\x04copy\x18\x05 \x01(\bR\x04copy\"\xa2\x01\n" +
 	"\n" +
 	"Superseded\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12-\n" +
 	"\x04kept\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\x04kept\x123\n" +
 	"\acurrent\x18\x03 \x01(\v2\x19.supercluster.v1.ResourceR\acurrent\x12\x18\n" +
-	"\adeleted\x18\x04 \x01(\bR\adeleted\"\x84\x01\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"\xa9\x01\n" +
 	"\x18DiscardSupersededRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
-	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\"9\n" +
+	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\x12#\n" +
+	"\rregional_data\x18\x04 \x01(\bR\fregionalData\"9\n" +
 	"\x19DiscardSupersededResponse\x12\x1c\n" +
 	"\tdiscarded\x18\x01 \x01(\x04R\tdiscarded\"\xe9\x02\n" +
 	"\x0eStoredAdoption\x12\x12\n" +
@@ -1109,58 +1228,60 @@ func file_supercluster_v1_adoption_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_adoption_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_adoption_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_supercluster_v1_adoption_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_supercluster_v1_adoption_proto_goTypes = []any{
 	(AdoptionStep_Kind)(0),            // 0: supercluster.v1.AdoptionStep.Kind
 	(*AdoptRequest)(nil),              // 1: supercluster.v1.AdoptRequest
 	(*AdoptResponse)(nil),             // 2: supercluster.v1.AdoptResponse
 	(*ListSupersededRequest)(nil),     // 3: supercluster.v1.ListSupersededRequest
 	(*ListSupersededResponse)(nil),    // 4: supercluster.v1.ListSupersededResponse
-	(*Superseded)(nil),                // 5: supercluster.v1.Superseded
-	(*DiscardSupersededRequest)(nil),  // 6: supercluster.v1.DiscardSupersededRequest
-	(*DiscardSupersededResponse)(nil), // 7: supercluster.v1.DiscardSupersededResponse
-	(*StoredAdoption)(nil),            // 8: supercluster.v1.StoredAdoption
-	(*MoveState)(nil),                 // 9: supercluster.v1.MoveState
-	(*MoveRelease)(nil),               // 10: supercluster.v1.MoveRelease
-	(*MoveAttempt)(nil),               // 11: supercluster.v1.MoveAttempt
-	(*AdoptionStep)(nil),              // 12: supercluster.v1.AdoptionStep
-	(*AdoptedPosition)(nil),           // 13: supercluster.v1.AdoptedPosition
-	nil,                               // 14: supercluster.v1.StoredAdoption.SequencesEntry
-	nil,                               // 15: supercluster.v1.MoveRelease.SequencesEntry
-	nil,                               // 16: supercluster.v1.AdoptionStep.AdoptedEntry
-	(*Placement)(nil),                 // 17: supercluster.v1.Placement
-	(*ReadHeader)(nil),                // 18: supercluster.v1.ReadHeader
-	(*Resource)(nil),                  // 19: supercluster.v1.Resource
+	(*SupersededData)(nil),            // 5: supercluster.v1.SupersededData
+	(*Superseded)(nil),                // 6: supercluster.v1.Superseded
+	(*DiscardSupersededRequest)(nil),  // 7: supercluster.v1.DiscardSupersededRequest
+	(*DiscardSupersededResponse)(nil), // 8: supercluster.v1.DiscardSupersededResponse
+	(*StoredAdoption)(nil),            // 9: supercluster.v1.StoredAdoption
+	(*MoveState)(nil),                 // 10: supercluster.v1.MoveState
+	(*MoveRelease)(nil),               // 11: supercluster.v1.MoveRelease
+	(*MoveAttempt)(nil),               // 12: supercluster.v1.MoveAttempt
+	(*AdoptionStep)(nil),              // 13: supercluster.v1.AdoptionStep
+	(*AdoptedPosition)(nil),           // 14: supercluster.v1.AdoptedPosition
+	nil,                               // 15: supercluster.v1.StoredAdoption.SequencesEntry
+	nil,                               // 16: supercluster.v1.MoveRelease.SequencesEntry
+	nil,                               // 17: supercluster.v1.AdoptionStep.AdoptedEntry
+	(*Placement)(nil),                 // 18: supercluster.v1.Placement
+	(*ReadHeader)(nil),                // 19: supercluster.v1.ReadHeader
+	(*Resource)(nil),                  // 20: supercluster.v1.Resource
 }
 var file_supercluster_v1_adoption_proto_depIdxs = []int32{
-	17, // 0: supercluster.v1.AdoptRequest.placement:type_name -> supercluster.v1.Placement
-	17, // 1: supercluster.v1.AdoptResponse.placement:type_name -> supercluster.v1.Placement
-	5,  // 2: supercluster.v1.ListSupersededResponse.records:type_name -> supercluster.v1.Superseded
-	18, // 3: supercluster.v1.ListSupersededResponse.header:type_name -> supercluster.v1.ReadHeader
-	19, // 4: supercluster.v1.Superseded.kept:type_name -> supercluster.v1.Resource
-	19, // 5: supercluster.v1.Superseded.current:type_name -> supercluster.v1.Resource
-	14, // 6: supercluster.v1.StoredAdoption.sequences:type_name -> supercluster.v1.StoredAdoption.SequencesEntry
-	12, // 7: supercluster.v1.StoredAdoption.steps:type_name -> supercluster.v1.AdoptionStep
-	9,  // 8: supercluster.v1.StoredAdoption.move:type_name -> supercluster.v1.MoveState
-	10, // 9: supercluster.v1.MoveState.release:type_name -> supercluster.v1.MoveRelease
-	11, // 10: supercluster.v1.MoveState.refused:type_name -> supercluster.v1.MoveAttempt
-	11, // 11: supercluster.v1.MoveState.vote:type_name -> supercluster.v1.MoveAttempt
-	12, // 12: supercluster.v1.MoveRelease.step:type_name -> supercluster.v1.AdoptionStep
-	15, // 13: supercluster.v1.MoveRelease.sequences:type_name -> supercluster.v1.MoveRelease.SequencesEntry
-	16, // 14: supercluster.v1.AdoptionStep.adopted:type_name -> supercluster.v1.AdoptionStep.AdoptedEntry
-	0,  // 15: supercluster.v1.AdoptionStep.kind:type_name -> supercluster.v1.AdoptionStep.Kind
-	13, // 16: supercluster.v1.AdoptionStep.AdoptedEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	1,  // 17: supercluster.v1.AdoptionService.Adopt:input_type -> supercluster.v1.AdoptRequest
-	3,  // 18: supercluster.v1.AdoptionService.ListSuperseded:input_type -> supercluster.v1.ListSupersededRequest
-	6,  // 19: supercluster.v1.AdoptionService.DiscardSuperseded:input_type -> supercluster.v1.DiscardSupersededRequest
-	2,  // 20: supercluster.v1.AdoptionService.Adopt:output_type -> supercluster.v1.AdoptResponse
-	4,  // 21: supercluster.v1.AdoptionService.ListSuperseded:output_type -> supercluster.v1.ListSupersededResponse
-	7,  // 22: supercluster.v1.AdoptionService.DiscardSuperseded:output_type -> supercluster.v1.DiscardSupersededResponse
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	18, // 0: supercluster.v1.AdoptRequest.placement:type_name -> supercluster.v1.Placement
+	18, // 1: supercluster.v1.AdoptResponse.placement:type_name -> supercluster.v1.Placement
+	6,  // 2: supercluster.v1.ListSupersededResponse.records:type_name -> supercluster.v1.Superseded
+	19, // 3: supercluster.v1.ListSupersededResponse.header:type_name -> supercluster.v1.ReadHeader
+	5,  // 4: supercluster.v1.ListSupersededResponse.data:type_name -> supercluster.v1.SupersededData
+	20, // 5: supercluster.v1.Superseded.kept:type_name -> supercluster.v1.Resource
+	20, // 6: supercluster.v1.Superseded.current:type_name -> supercluster.v1.Resource
+	15, // 7: supercluster.v1.StoredAdoption.sequences:type_name -> supercluster.v1.StoredAdoption.SequencesEntry
+	13, // 8: supercluster.v1.StoredAdoption.steps:type_name -> supercluster.v1.AdoptionStep
+	10, // 9: supercluster.v1.StoredAdoption.move:type_name -> supercluster.v1.MoveState
+	11, // 10: supercluster.v1.MoveState.release:type_name -> supercluster.v1.MoveRelease
+	12, // 11: supercluster.v1.MoveState.refused:type_name -> supercluster.v1.MoveAttempt
+	12, // 12: supercluster.v1.MoveState.vote:type_name -> supercluster.v1.MoveAttempt
+	13, // 13: supercluster.v1.MoveRelease.step:type_name -> supercluster.v1.AdoptionStep
+	16, // 14: supercluster.v1.MoveRelease.sequences:type_name -> supercluster.v1.MoveRelease.SequencesEntry
+	17, // 15: supercluster.v1.AdoptionStep.adopted:type_name -> supercluster.v1.AdoptionStep.AdoptedEntry
+	0,  // 16: supercluster.v1.AdoptionStep.kind:type_name -> supercluster.v1.AdoptionStep.Kind
+	14, // 17: supercluster.v1.AdoptionStep.AdoptedEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	1,  // 18: supercluster.v1.AdoptionService.Adopt:input_type -> supercluster.v1.AdoptRequest
+	3,  // 19: supercluster.v1.AdoptionService.ListSuperseded:input_type -> supercluster.v1.ListSupersededRequest
+	7,  // 20: supercluster.v1.AdoptionService.DiscardSuperseded:input_type -> supercluster.v1.DiscardSupersededRequest
+	2,  // 21: supercluster.v1.AdoptionService.Adopt:output_type -> supercluster.v1.AdoptResponse
+	4,  // 22: supercluster.v1.AdoptionService.ListSuperseded:output_type -> supercluster.v1.ListSupersededResponse
+	8,  // 23: supercluster.v1.AdoptionService.DiscardSuperseded:output_type -> supercluster.v1.DiscardSupersededResponse
+	21, // [21:24] is the sub-list for method output_type
+	18, // [18:21] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_adoption_proto_init() }
@@ -1177,7 +1298,7 @@ func file_supercluster_v1_adoption_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_adoption_proto_rawDesc), len(file_supercluster_v1_adoption_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -84,7 +84,9 @@ type GetStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Computes `state_hash` and `content_hash`, which reads the entire state. Only operators can
 	// request this.
-	StateHash     bool `protobuf:"varint,1,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"`
+	StateHash bool `protobuf:"varint,1,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"`
+	// Decrypts every version of every secret and transit key, and reports the result in `secrets`.
+	ReadSecrets   bool `protobuf:"varint,2,opt,name=read_secrets,json=readSecrets,proto3" json:"read_secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -122,6 +124,13 @@ func (*GetStatusRequest) Descriptor() ([]byte, []int) {
 func (x *GetStatusRequest) GetStateHash() bool {
 	if x != nil {
 		return x.StateHash
+	}
+	return false
+}
+
+func (x *GetStatusRequest) GetReadSecrets() bool {
+	if x != nil {
+		return x.ReadSecrets
 	}
 	return false
 }
@@ -628,7 +637,12 @@ type SecretsStatus struct {
 	// True if the region has a key ring that the node cannot decrypt. `problems` has the reason.
 	Sealed bool `protobuf:"varint,3,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	// The KMS key that the node is configured with. Empty if it has none.
-	Kms           string `protobuf:"bytes,4,opt,name=kms,proto3" json:"kms,omitempty"`
+	Kms string `protobuf:"bytes,4,opt,name=kms,proto3" json:"kms,omitempty"`
+	// With `read_secrets`, the first of the secrets and transit keys that a client cannot read from
+	// this node, each with the cause.
+	Unreadable []string `protobuf:"bytes,5,rep,name=unreadable,proto3" json:"unreadable,omitempty"`
+	// True if the node has tried to read all of them. It stops at half of the request's time limit.
+	AllRead       bool `protobuf:"varint,6,opt,name=all_read,json=allRead,proto3" json:"all_read,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -689,6 +703,20 @@ func (x *SecretsStatus) GetKms() string {
 		return x.Kms
 	}
 	return ""
+}
+
+func (x *SecretsStatus) GetUnreadable() []string {
+	if x != nil {
+		return x.Unreadable
+	}
+	return nil
+}
+
+func (x *SecretsStatus) GetAllRead() bool {
+	if x != nil {
+		return x.AllRead
+	}
+	return false
 }
 
 // Certificate describes the expiry of a certificate.
@@ -2236,10 +2264,11 @@ var File_supercluster_v1_operate_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\n" +
-	"\x1dsupercluster/v1/operate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/trafficstatus.proto\"1\n" +
+	"\x1dsupercluster/v1/operate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/trafficstatus.proto\"T\n" +
 	"\x10GetStatusRequest\x12\x1d\n" +
 	"\n" +
-	"state_hash\x18\x01 \x01(\bR\tstateHash\"\x14\n" +
+	"state_hash\x18\x01 \x01(\bR\tstateHash\x12!\n" +
+	"\fread_secrets\x18\x02 \x01(\bR\vreadSecrets\"\x14\n" +
 	"\x12ListServersRequest\"Y\n" +
 	"\x13ListServersResponse\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\tR\bregionId\x12%\n" +
@@ -2284,12 +2313,16 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\rversion_level\x18\x19 \x01(\rR\fversionLevel\x12!\n" +
 	"\fnodes_behind\x18\x1a \x03(\tR\vnodesBehind\x12#\n" +
 	"\rmanual_finish\x18( \x01(\bR\fmanualFinish\x128\n" +
-	"\asecrets\x18- \x01(\v2\x1e.supercluster.v1.SecretsStatusR\asecrets\"l\n" +
+	"\asecrets\x18- \x01(\v2\x1e.supercluster.v1.SecretsStatusR\asecrets\"\xa7\x01\n" +
 	"\rSecretsStatus\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x1a\n" +
 	"\bproblems\x18\x02 \x03(\tR\bproblems\x12\x16\n" +
 	"\x06sealed\x18\x03 \x01(\bR\x06sealed\x12\x10\n" +
-	"\x03kms\x18\x04 \x01(\tR\x03kms\"\x8f\x01\n" +
+	"\x03kms\x18\x04 \x01(\tR\x03kms\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x05 \x03(\tR\n" +
+	"unreadable\x12\x19\n" +
+	"\ball_read\x18\x06 \x01(\bR\aallRead\"\x8f\x01\n" +
 	"\vCertificate\x12\x10\n" +
 	"\x03use\x18\x01 \x01(\tR\x03use\x127\n" +
 	"\tnot_after\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\x12\x1b\n" +

@@ -41,6 +41,10 @@ func adoptPlacement(ctx context.Context, a *cli.App, c *cli.Client, p *pb.Placem
 func supersededCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "superseded [PREFIX]", Short: "List the records that an adoption or a recovery set aside, with the current records",
+		Long: `List the records that an adoption or a recovery set aside, with the current records.
+
+The list also has the keys and secrets that an older backup has brought back into a namespace that survives its region,
+and the copies that an abandoned "region retire --move-data" has left here. Of those, --restore can write a key again.`,
 		Example: "  supercluster federation superseded\n  supercluster federation superseded app/limit --restore\n" +
 			"  supercluster federation superseded app/ --export | supercluster apply -f -\n  supercluster federation superseded --discard",
 		Args: cli.Args(0, 1),
@@ -68,7 +72,9 @@ func supersededCommand(a *cli.App) *cobra.Command {
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			service, prefix := pb.NewAdoptionServiceClient(c.Conn), cmp.Or(args...)
 			if *discard {
-				r, err := service.DiscardSuperseded(ctx, &pb.DiscardSupersededRequest{Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix})
+				r, err := service.DiscardSuperseded(ctx, &pb.DiscardSupersededRequest{
+					Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix, RegionalData: true,
+				})
 				if err != nil {
 					return err
 				}
@@ -85,12 +91,16 @@ func supersededCommand(a *cli.App) *cobra.Command {
 				its, _ := subjectOf(s)
 				return *kind != "" && its != cli.KindName(*kind) || *from != "" && s.GetRegion() != *from
 			})
+			if r.Data, err = listSupersededData(ctx, c, prefix, *kind, *from); err != nil {
+				return err
+			}
 			switch r.Total -= uint64(listed - len(r.GetRecords())); {
 			case *restore:
-				return restoreSuperseded(ctx, a, c, r.GetRecords(), prefix)
+				return restoreSuperseded(ctx, a, c, r, prefix)
 			case *export:
 				return exportSuperseded(a, r)
 			}
+			r.Total += uint64(len(r.GetData()))
 			return a.Print(r, func(t *cli.Table) { supersededTable(t, r) })
 		})
 	}
@@ -119,6 +129,9 @@ func exportSuperseded(a *cli.App, r *pb.ListSupersededResponse) error {
 	}
 	if r.GetTotal() == 0 {
 		a.Remark("warning: no superseded records to export")
+	}
+	if len(r.GetData()) > 0 {
+		a.Remark("warning: keys, secrets and logins are not exported (%d); restore a key with --restore", len(r.GetData()))
 	}
 	seen := map[[2]string]bool{}
 	for _, s := range r.GetRecords() {
@@ -164,5 +177,6 @@ func supersededTable(t *cli.Table, r *pb.ListSupersededResponse) {
 		}
 		t.Add(s.GetRegion(), kind, name, had, brief(s.GetCurrent()))
 	}
-	t.Note("%d of %d", len(r.GetRecords()), r.GetTotal())
+	addSupersededData(t, r.GetData())
+	t.Note("%d of %d", len(r.GetRecords())+len(r.GetData()), r.GetTotal())
 }

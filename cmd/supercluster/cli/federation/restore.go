@@ -18,14 +18,11 @@ func subjectOf(s *pb.Superseded) (kind, name string) {
 	return kind, name
 }
 
-// pickSuperseded returns the one change of a record. Several regions can list the same change.
+// pickSuperseded returns the one change among those with a name. Several regions can list the same change.
 func pickSuperseded(all []*pb.Superseded, name string) (picked *pb.Superseded, _ error) {
 	var distinct []string
 	for _, s := range all {
-		kind, its := subjectOf(s)
-		if its != name {
-			continue
-		}
+		kind, _ := subjectOf(s)
 		var text []byte
 		if !s.GetDeleted() {
 			_, m, _, _ := resource.Unwrap(s.GetKept())
@@ -48,7 +45,14 @@ func pickSuperseded(all []*pb.Superseded, name string) (picked *pb.Superseded, _
 }
 
 // restoreSuperseded applies a change, unless the record has changed since it was listed.
-func restoreSuperseded(ctx context.Context, a *cli.App, c *cli.Client, all []*pb.Superseded, name string) error {
+func restoreSuperseded(ctx context.Context, a *cli.App, c *cli.Client, list *pb.ListSupersededResponse, name string) error {
+	all := slices.DeleteFunc(list.GetRecords(), func(s *pb.Superseded) bool {
+		_, its := subjectOf(s)
+		return its != name
+	})
+	if data := slices.DeleteFunc(list.GetData(), func(d *pb.SupersededData) bool { return string(d.GetName()) != name }); len(data) > 0 {
+		return restoreSupersededData(ctx, a, c, data, len(all))
+	}
 	s, err := pickSuperseded(all, name)
 	if err != nil {
 		return err

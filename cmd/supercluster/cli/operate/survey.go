@@ -74,7 +74,7 @@ func surveyRegion(a *cli.App, cmd *cobra.Command) *doctor.Survey {
 }
 
 func surveyNode(ctx context.Context, a *cli.App, c *cli.Client, regionID string, n *doctor.Node) error {
-	status, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{})
+	status, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{ReadSecrets: true})
 	if err != nil {
 		return errors.New(cli.ErrorText(err))
 	}
