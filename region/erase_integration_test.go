@@ -27,7 +27,8 @@ func contains(dir string, text []byte) (found bool) {
 func TestErase_RemovesADestroyedVersionFromTheLog(t *testing.T) {
 	delay := time.Hour
 	c := threeNodes(t, func(name string, cfg *Config) {
-		if cfg.Tuning.EraseDelay = 200 * time.Millisecond; name == "n3" {
+		cfg.Tuning.EraseDelay = 200 * time.Millisecond
+		if name == "n3" {
 			cfg.Tuning.EraseDelay = delay
 		}
 	})
@@ -41,7 +42,8 @@ func TestErase_RemovesADestroyedVersionFromTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	version := record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindSecretValue, Scope: record.ScopeRegion, Name: "db"}
+	version := key("db")
+	version.Kind, version.Scope = record.KindSecretValue, record.ScopeRegion
 	canary := []byte("the data key of a version")
 	write(record.TxnOp{Type: record.TxnPut, Key: version, Value: []byte("an earlier value")})
 	hashes, err := first.StateHash(t.Context())

@@ -90,7 +90,8 @@ func OmitsProtection(m proto.Message) bool {
 }
 
 func omits(m proto.Message, p protection) bool {
-	return !p.set && !slices.ContainsFunc(m.(interface{ GetRemove() []string }).GetRemove(), func(name string) bool { return strings.HasPrefix(p.field+".", name+".") })
+	removed := m.(interface{ GetRemove() []string }).GetRemove()
+	return !p.set && !slices.ContainsFunc(removed, func(name string) bool { return strings.HasPrefix(p.field+".", name+".") })
 }
 
 // KeepProtections rejects the write of an item that omits a protection of the record in a view. If the transaction has no

@@ -92,7 +92,10 @@ func (d Document) checkEmpty(f protoreflect.FieldDescriptor, key, value *yaml.No
 // noteNoRegions tells the API that `regions: []` in a secret is not an omission.
 func (d Document) noteNoRegions(m proto.Message) {
 	secret, ok := m.(*pb.Secret)
-	if ok && !d.generated && child(d.node, "regions") != nil && len(secret.GetRegions()) == 0 && !slices.Contains(secret.GetRemove(), "regions") {
+	if !ok || d.generated || child(d.node, "regions") == nil {
+		return
+	}
+	if len(secret.GetRegions()) == 0 && !slices.Contains(secret.GetRemove(), "regions") {
 		secret.Remove = append(secret.Remove, "regions")
 	}
 }

@@ -37,7 +37,8 @@ func TestOmissions_RemoveNoProtection(t *testing.T) {
 			if got := checked.GetResults()[0].GetError(); got.GetField() != c.field || !strings.Contains(got.GetHint(), c.hint) {
 				t.Errorf("%s: %v", c.written, got)
 			}
-			if resp, err := write(); c.field == "" {
+			resp, err := write()
+			if c.field == "" {
 				h.ok(resp, err)
 			} else {
 				_ = wantFault(t, err, fault.Invalid, prefix+c.field)

@@ -104,7 +104,8 @@ func (h *healing) reportUnconfirmed() error {
 }
 
 func untilDefined(c *record.Channel) string {
-	return fmt.Sprintf("it exports nothing until you define it with `supercluster federation channel put %s --class %s` and --select or `--remove selector`",
+	return fmt.Sprintf("it exports nothing until you define it with `supercluster federation channel put %s --class %s` "+
+		"and --select or `--remove selector`",
 		c.Name, c.Class.Name())
 }
 

@@ -37,7 +37,8 @@ func (m *machine) erase(k record.Key) error {
 		if rec.Deleted {
 			break
 		}
-		if rec.Value = nil; !strings.HasSuffix(k.Name, stagedSuffix) {
+		rec.Value = nil
+		if !strings.HasSuffix(k.Name, stagedSuffix) {
 			m.out.Erased = max(m.out.Erased, rec.ModifyRevision)
 		}
 		row := record.AppendVersion(nil, &rec, ordinal)

@@ -118,7 +118,8 @@ func patchService(patch *cli.Patch, stored, given *pb.Service) error {
 	if err := patch.Apply(stored, given); err != nil {
 		return err
 	}
-	if stored.Remove = nil; stored.GetTls() == nil && slices.Contains(patch.Removed(), "tls") {
+	stored.Remove = nil
+	if stored.GetTls() == nil && slices.Contains(patch.Removed(), "tls") {
 		stored.Remove = []string{"tls"}
 	}
 	// With its defaults, the request stays the same if the command is repeated. The server reports an invalid definition.

@@ -84,7 +84,8 @@ func (e Edit) request(ctx context.Context, c *cli.Client) (req *pb.PutResourceRe
 	if err := e.Change(stored); err != nil {
 		return nil, nil, err
 	}
-	if req.Resource, req.CreateOnly = registry.ResourceOf(e.Kind, stored), false; e.Expect == 0 {
+	req.Resource, req.CreateOnly = registry.ResourceOf(e.Kind, stored), false
+	if e.Expect == 0 {
 		req.ExpectRevision = revision
 	}
 	if registry.ItemOf(e.Kind, stored).Ref != ref {

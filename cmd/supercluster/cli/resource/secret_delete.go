@@ -35,7 +35,8 @@ func deleteSecret(ctx context.Context, a *cli.App, c *cli.Client, req *pb.Delete
 			Tenant: req.GetTenant(), Namespace: req.GetNamespace(), Name: req.GetName(), Options: req.GetOptions(),
 			Versions: secretspec.Deletable(m, time.Now()), ExpectVersion: &version,
 		})
-		resp.Header, undo = deleted.GetHeader(), "; `supercluster secret undelete` reverses this, and `supercluster secret destroy` makes it final"
+		resp.Header = deleted.GetHeader()
+		undo = "; `supercluster secret undelete` reverses this, and `supercluster secret destroy` makes it final"
 	}
 	if err != nil {
 		return err
