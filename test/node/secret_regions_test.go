@@ -95,6 +95,8 @@ func secretWritesAreChecked(dc1, dc3 secretSite) {
 	dc1.must(os.WriteFile(file, []byte("kind: secret\nname: db/main\nregions: [dc3]\nlabels: {team: shop}\nrotation: {password: {}}\n"), 0o600))
 	dc3.run("!apply -f "+file, "read-only copy")
 	dc1.run("apply -f " + file)
+	dc1.must(os.WriteFile(file, []byte("kind: secret\nname: db/main\ndescription: the database\n"), 0o600))
+	dc1.run("!apply -f "+file, "remove: [regions, rotation]")
 	dc3.until("shop", func() string { return dc3.secret("db/main").GetLabels()["team"] })
 	if m := dc3.secret("db/main"); m.GetRotation() != nil || m.GetRegions() != nil || m.GetStatus().GetHome() != "dc1" {
 		dc3.t.Errorf("the copy is %v", m)
