@@ -8,7 +8,6 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
-	"supercluster/secrets/keyring"
 )
 
 // ErrNoKey is the error of a Protection that has nothing to encrypt with, and was not asked for plaintext.
@@ -21,7 +20,7 @@ type Protection struct {
 	Recipients []string
 	Plaintext  bool
 	// Keys returns those of the region, or none. It may be nil.
-	Keys func(context.Context) ([]keyring.BackupKey, error)
+	Keys func(context.Context) ([]Key, error)
 	// ShowFileKey, if set, receives the age file key of a backup that is encrypted for Keys.
 	ShowFileKey func([]byte)
 }

@@ -71,7 +71,11 @@ func TestProtection_RegionKeys(t *testing.T) {
 			t.Fatalf("%s: stored %q: %v", name, stored.String(), err)
 		}
 		var got []byte
-		plain, err := Decrypt(io.NopCloser(&stored), []age.Identity{RegionIdentity(t.Context(), c.readers)})
+		var sources []KeySource
+		for i := range c.readers {
+			sources = append(sources, &c.readers[i])
+		}
+		plain, err := Decrypt(io.NopCloser(&stored), []age.Identity{RegionIdentity(t.Context(), sources)})
 		if err == nil {
 			got, err = io.ReadAll(plain)
 		}

@@ -15,11 +15,25 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/secrets/keyring"
 )
 
-// stanzaType marks an entry of an age header for a keyring.BackupKey. Its two arguments are the name of a key file or a KMS key, and
-// the copy that this has encrypted, both in base64. Its body is the file key, encrypted with a key that derives from the BackupKey.
+// Key is a key that encrypts backups, as keyring.BackupKey describes it.
+type Key = struct {
+	ID     string
+	Secret func() []byte
+	Copies []*pb.StoredKey
+}
+
+// KeySource has key files or a KMS, and decrypts the copies of a Key. Package secrets/keyring implements it.
+type KeySource interface {
+	CanRecover(wrapper string) bool
+	Recover(ctx context.Context, stored *pb.StoredKey) ([]byte, error)
+	// Err says why a configured key is missing.
+	Err() error
+}
+
+// stanzaType marks an entry of an age header for a Key. Its two arguments are the name of a key file or a KMS key, and
+// the copy that this has encrypted, both in base64. Its body is the file key, encrypted with a key that derives from the Key.
 const stanzaType = "supercluster"
 
 func fileKeyCipher(secret []byte) (cipher.AEAD, error) {
@@ -36,7 +50,7 @@ func fileKeyCipher(secret []byte) (cipher.AEAD, error) {
 
 // regionRecipient encrypts for the key files or KMS keys of regions.
 type regionRecipient struct {
-	keys  []keyring.BackupKey
+	keys  []Key
 	shown func(fileKey []byte)
 }
 
@@ -61,13 +75,13 @@ func (r regionRecipient) Wrap(fileKey []byte) (all []*age.Stanza, err error) {
 
 // RegionIdentity returns an identity that decrypts with key files and KMS keys. Even without any, its errors name the key that a
 // backup needs. It is not safe for concurrent use.
-func RegionIdentity(ctx context.Context, keys []keyring.Keys) age.Identity {
+func RegionIdentity(ctx context.Context, keys []KeySource) age.Identity {
 	return &regionIdentity{ctx: ctx, keys: keys, recovered: map[string][]byte{}}
 }
 
 type regionIdentity struct {
 	ctx  context.Context
-	keys []keyring.Keys
+	keys []KeySource
 	// recovered has the keys by their copies, so that a chain of files needs one call of the KMS.
 	recovered map[string][]byte
 }
@@ -141,7 +155,7 @@ func (r *regionIdentity) lacks(needed []string, problem error) error {
 		return fault.New(fault.Invalid, "the backup is encrypted for the key %s", names).WithHint(hint)
 	}
 	for _, keys := range r.keys {
-		problem = cmp.Or(problem, keys.Problem)
+		problem = cmp.Or(problem, keys.Err())
 	}
 	if problem != nil {
 		return fault.New(fault.Denied, "the backup is encrypted for the key %s: %v", names, problem).WithHint(hint)

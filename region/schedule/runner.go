@@ -18,7 +18,6 @@ import (
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/store"
-	"supercluster/secrets/keyring"
 )
 
 const (
@@ -56,7 +55,7 @@ type Config struct {
 	// may be the function.
 	Group func() (Store, error)
 	// Keys returns those that encrypt the backups of the region or of the group, if it has any. It may be nil.
-	Keys func(ctx context.Context, group bool) ([]keyring.BackupKey, error)
+	Keys func(ctx context.Context, group bool) ([]archive.Key, error)
 	// RegionID distinguishes this region's backups of the group from those of other regions.
 	RegionID [16]byte
 	// Paused pauses all schedules on this node.

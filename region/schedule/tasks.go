@@ -15,7 +15,6 @@ import (
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 	"supercluster/region/record"
-	"supercluster/secrets/keyring"
 )
 
 // encryption returns that of a file with a feature level. The API rejects a schedule that has nothing to encrypt with, but one that
@@ -23,7 +22,7 @@ import (
 func (w *worker) encryption(ctx context.Context, level uint32) (archive.Encryption, error) {
 	protection := archive.Protection{Recipients: w.schedule.GetRecipients(), Plaintext: w.schedule.GetPlaintext()}
 	if w.cfg.Keys != nil {
-		protection.Keys = func(ctx context.Context) ([]keyring.BackupKey, error) { return w.cfg.Keys(ctx, w.ofGroup) }
+		protection.Keys = func(ctx context.Context) ([]archive.Key, error) { return w.cfg.Keys(ctx, w.ofGroup) }
 	}
 	e, err := protection.For(ctx, level)
 	keyless := errors.Is(err, archive.ErrNoKey)

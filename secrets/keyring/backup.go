@@ -9,7 +9,8 @@ import (
 )
 
 // BackupKey is a key that encrypts backups. Each backup carries its copies, so that a key file or a KMS is enough to open it.
-type BackupKey struct {
+// It is an alias, so that region/archive can declare the same type without importing this package.
+type BackupKey = struct {
 	// ID changes whenever the copies require another key.
 	ID string
 	// Secret returns the key. It is a function so that printing a BackupKey does not show it.
@@ -80,6 +81,9 @@ func (k *Keys) CanRecover(wrapper string) bool {
 	}
 	return k.KMS != nil
 }
+
+// Err returns Problem.
+func (k *Keys) Err() error { return k.Problem }
 
 // Recover decrypts a copy of a BackupKey, or a result of Ring.Protect.
 func (k *Keys) Recover(ctx context.Context, stored *pb.StoredKey) ([]byte, error) {

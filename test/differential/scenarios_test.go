@@ -117,7 +117,8 @@ func TestConsulServers_Restore(t *testing.T) {
 		before[path] = server.want(get("/v1/"+path), http.StatusOK, text).body
 	}
 
-	file := regexp.MustCompile(`/\S+\.scbackup`).FindString(s.cli("backup", "create", "--plaintext", "--out", t.TempDir(), "--server", region.GRPC[0]))
+	made := s.cli("backup", "create", "--plaintext", "--out", t.TempDir(), "--server", region.GRPC[0])
+	file := regexp.MustCompile(`/\S+\.scbackup`).FindString(made)
 	must(t, region.Servers[0].Kill())
 	must(t, os.RemoveAll(region.Folders[0]))
 	s.cli("backup", "restore", "--config", region.Configs[0], file)

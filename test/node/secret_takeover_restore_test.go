@@ -48,8 +48,9 @@ func TestSecretHomes_Restore(t *testing.T) {
 		s.reads("db/main", 0, live)
 	}
 	dc2.run("secret put db/main --regions dc1,dc3")
+	newest := dc2.secret("db/main").GetStatus().GetVersion()
 	for _, s := range copies {
-		s.reads("db/main", 2, next)
+		s.reads("db/main", newest, next)
 		aside := s.setAside("db/main")
 		s.reads(aside, 2, live)
 		s.reads(aside, 1, "has no version 1")
@@ -64,7 +65,7 @@ func TestSecretHomes_Restore(t *testing.T) {
 	dc1.run("region retire dc1 --to dc3 --force --timeout 1m", "all peers have removed")
 	dc1.cutFrom(true, "dc2", "dc3")
 	dc3.restoreFrom(backup3)
-	dc3.reads("db/main", 2, next)
+	dc3.reads("db/main", newest, next)
 	dc3.reports("db/main", "problem=;")
 	dc3.reports("independent", "secret follow independent --home dc2")
 	dc3.reads("independent", 0, replicaCanary+"1")

@@ -27,9 +27,9 @@ import (
 // backupProducer makes a backup and calls read with its bytes, and with its age file key if it is encrypted.
 type backupProducer func(ctx context.Context, read func(r io.Reader, fileKey []byte) error) error
 
-const backupCreateHelp = `Back up the complete state of the region at one revision, which includes every write acknowledged before the backup.
-The server keeps serving requests. Blocks are verified as they are written, and the file gets its final name only when
-it is complete and on disk.
+const backupCreateHelp = `Back up the complete state of the region at one revision, which includes every write
+acknowledged before the backup. The server keeps serving requests. Blocks are verified as they are written, and the
+file gets its final name only when it is complete and on disk.
 
 The backup is encrypted for the secrets.key or the KMS key of the region, or else for --recipient. A region without a key
 requires --recipient or --plaintext. Below feature level 9 only --recipient encrypts, so that release 0.5.0 can restore it.

@@ -121,7 +121,11 @@ func (s *BackupSource) readKeys(ctx context.Context) error {
 	default:
 		s.keys, err = archive.Identities(path)
 	}
-	s.keys = append(s.keys, archive.RegionIdentity(ctx, s.regionKeys))
+	var sources []archive.KeySource
+	for i := range s.regionKeys {
+		sources = append(sources, &s.regionKeys[i])
+	}
+	s.keys = append(s.keys, archive.RegionIdentity(ctx, sources))
 	return err
 }
 
