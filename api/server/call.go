@@ -50,8 +50,9 @@ type httpCall struct {
 	response http.Header
 	// origin is the region that forwarded the call.
 	origin string
-	// writeQuery is the query of a request with a body. The gateway decodes the query of other requests.
-	writeQuery string
+	// query is the query string of a request to the native API, and hasBody is true if its fields are in its body.
+	query   string
+	hasBody bool
 	// forwarded is who made the call, of a call that another region handed to this one; such a call has no other header
 	// than that of its trace.
 	forwarded *access.Principal

@@ -21,6 +21,9 @@ func (s *Server) rejectEarly() runtime.Middleware {
 			if row := rows[routeOf(r)]; err == nil && row != nil {
 				err = s.mayCall(r, params, row, h)
 			}
+			if err == nil {
+				err = rejectUnusedBody(r)
+			}
 			if err != nil {
 				writeError(w, r, err, w.Header().Get("X-Request-Id"))
 				return

@@ -87,9 +87,7 @@ func (h *httpHandler) route(ctx context.Context, x httpExchange) {
 		x.r.Body = http.MaxBytesReader(x.conn, x.r.Body, maxBody)
 	}
 	w, plain, r, call, id := x.w, x.compressed, x.r.WithContext(ctx), x.call, x.call.requestID
-	if r.Method == http.MethodPut || r.Method == http.MethodPost {
-		call.writeQuery = r.URL.RawQuery
-	}
+	call.query, call.hasBody = r.URL.RawQuery, r.Method == http.MethodPut || r.Method == http.MethodPost
 	switch path := r.URL.Path; {
 	case path == "/healthz":
 		writeJSON(w, http.StatusOK, map[string]string{"status": "alive"})

@@ -38,7 +38,7 @@ func (p inProcess) Invoke(ctx context.Context, method string, args, reply any, _
 		return fault.New(fault.Unsupported, "there is no method %s", method)
 	}
 	in := args.(proto.Message)
-	if err := applyWriteQuery(in, h.writeQuery); err != nil {
+	if err := applyQuery(in, h); err != nil {
 		return p.s.finish(ctx, newCall(u.row, h), nil, err)
 	}
 	match, err := conditions(in, h.header)

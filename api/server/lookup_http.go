@@ -100,7 +100,7 @@ func lookupRequest(r *http.Request) (*pb.LookupRequest, bool) {
 	}
 	req := &pb.LookupRequest{Service: service}
 	if r.URL.RawQuery != "" {
-		if r.ParseForm() != nil || runtime.PopulateQueryParameters(req, r.Form, lookupInPath) != nil {
+		if r.ParseForm() != nil || r.Form.Has("service") || runtime.PopulateQueryParameters(req, r.Form, lookupInPath) != nil {
 			r.Form = nil // so that the gateway finds the error again
 			return nil, false
 		}

@@ -20,7 +20,7 @@ func (s *Server) admitOFREP(r *http.Request, method string) (access.Principal, e
 		return access.Principal{}, err
 	}
 	// The query and If-None-Match belong to OFREP. They are not options of the method.
-	h.writeQuery, h.header = "", h.header.Clone()
+	h.query, h.header = "", h.header.Clone()
 	h.header.Del("If-None-Match")
 	if err := s.mayCall(r, nil, s.rows[method], h); err != nil {
 		return access.Principal{}, err

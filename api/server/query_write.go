@@ -14,26 +14,23 @@ import (
 )
 
 // applyWriteQuery handles the query of a request with a body, which the gateway ignores. The tenant and
-// namespace parameters apply, as they do to a read. A parameter that matches another request field is
-// rejected, because the client would assume that it took effect. Others, such as ?pretty, are ignored.
-func applyWriteQuery(req proto.Message, rawQuery string) error {
-	if rawQuery == "" {
-		return nil
-	}
-	query, err := url.ParseQuery(rawQuery)
-	if err != nil {
-		return fault.New(fault.Invalid, "cannot parse the query string: %v", err)
-	}
+// namespace parameters apply, as they do to a read. Any other parameter is rejected, because the client
+// would assume that it took effect.
+func applyWriteQuery(req proto.Message, query url.Values) error {
 	for _, key := range slices.Sorted(maps.Keys(query)) {
 		p := queryTargetOf(req.ProtoReflect(), key)
 		if p == nil {
-			continue
+			return fault.Field(key, "unknown query parameter").
+				WithHint("a request with a body accepts only tenant and namespace in its query, if it has these fields")
 		}
 		if !p.scope() {
 			return fault.Field(key, "is not a query parameter of this request; set %s in the body instead", p.path).WithHint(refusal.TypesHint)
 		}
 		said := p.in.Get(p.field).String()
 		for _, value := range query[key] {
+			if value == "" {
+				return emptyParameter(key)
+			}
 			if said != "" && value != said {
 				return fault.Field(key, "the query specifies %q, but the request already specifies %q", value, said)
 			}
@@ -72,7 +69,7 @@ func queryTargetOf(req protoreflect.Message, key string) *queryTarget {
 	// The options stand last, and go first: the message of a record is that of an answer.
 	for i := d.Fields().Len() - 1; i >= 0; i-- {
 		part := d.Fields().Get(i)
-		if part.Message() == nil {
+		if part.Message() == nil || part.IsMap() {
 			continue
 		}
 		path := string(part.Name())

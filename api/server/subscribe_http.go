@@ -18,7 +18,7 @@ const subscribePath = "/api/v1/subscribe"
 // has been admitted.
 func (s *Server) subscribeHTTP(w http.ResponseWriter, r *http.Request, h *httpCall) {
 	s.serveLines(w, r, h, pb.SubscriptionService_Subscribe_FullMethodName, func(req proto.Message) error {
-		if r.URL.RawQuery != "" {
+		if query, err := parseQuery(r.URL.RawQuery); err != nil || len(query) > 0 {
 			return fault.New(fault.Invalid, "%s takes no query parameters", subscribePath).WithHint("send all fields in the JSON body")
 		}
 		return decodeBody(r.Body, req)

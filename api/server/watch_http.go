@@ -50,7 +50,12 @@ func (s *Server) watchHTTP(w http.ResponseWriter, r *http.Request) {
 	case watchLockPath:
 		req, method = &pb.WatchLockRequest{}, pb.LockService_WatchLock_FullMethodName
 	}
-	if err := (strictQuery{}).Parse(req, r.URL.Query(), &utilities.DoubleArray{}); err != nil {
+	query, err := parseQuery(r.URL.RawQuery)
+	if err != nil {
+		writeError(w, r, err, h.requestID)
+		return
+	}
+	if err := (strictQuery{}).Parse(req, query, &utilities.DoubleArray{}); err != nil {
 		e, ok := parseDecodeError(err.Error())
 		if !ok {
 			e = fault.Wrap(fault.Invalid, err, "cannot parse a query parameter: %v", err)
