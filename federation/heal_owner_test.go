@@ -10,9 +10,10 @@ import (
 	"supercluster/region/state"
 )
 
-// The Kubernetes controller recognizes its records by the end of their change message.
+// The Kubernetes controller and the sets of `apply` recognize their records by the end of their change message.
 func TestOwnerMark_Survives(t *testing.T) {
 	marks := map[string]string{"app/1": "[owner dc1/k/gateway]", "app/2": "", "app/3": "[owner dc1/k/resources 7]", "app/4": "[owner dc1/k/gateway]"}
+	marks["app/5"], marks["app/6"] = "[region 0123456789abcdef] [set shop/prod/main]", "[set shop/prod/main]"
 	for name, event := range map[string]func(w *world, a, b *site, backup *state.Memory) []*site{
 		"restore": func(w *world, a, _ *site, backup *state.Memory) []*site {
 			a.startsFromBackup(backup)

@@ -198,7 +198,5 @@ func peerWarnings(view *registry.View) []string {
 	return []string{
 		fmt.Sprintf("the backup has the peers %s, and the region stays fenced until all of them have responded; a peer that was removed "+
 			"later is trusted again unless another peer knows of the removal, so review `supercluster region peer ls`", strings.Join(peers, ", ")),
-		"peers return resources but not their membership in a set, so `apply --prune` ignores those that were added after the backup; when the " +
-			"fence has ended, apply the current files of each set once with --set, before you remove any; see docs/guides/pruning.md",
 	}
 }

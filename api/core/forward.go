@@ -62,6 +62,9 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 		return nil, nil
 	}
 	p, ok := placedOf(c.Request)
+	if ok && p.write != nil {
+		f.markSet(c, &p)
+	}
 	if ok && p.write == nil && !p.regional && c.Forwarded() && consistencyOf(p.read) != pb.Consistency_CONSISTENCY_HOME {
 		return &Away{federation.Home{Here: true}, p}, nil // the origin takes this region for the home: see Confirm
 	}

@@ -5,10 +5,14 @@ import (
 	"supercluster/registry"
 )
 
-// markOf returns the owner's mark in the change message of an item, or nothing.
+// markOf returns the mark of a controller or of a set in the change message of an item, or nothing.
 func markOf(item record.FeedItem) string {
 	entry, _ := record.DecodeFeedEntry(item.Entry) // a deletion has none
-	return registry.OwnerMark(entry.Attributes.Writer.Message)
+	message := entry.Attributes.Writer.Message
+	if _, set := registry.CutSetMark(message); set.Path != "" {
+		return set.AppendTo("")
+	}
+	return registry.OwnerMark(message)
 }
 
 // withMark appends an owner's mark to the message of a writer.

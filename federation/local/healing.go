@@ -25,8 +25,8 @@ func StoredHealing(r state.Reader) (*pb.Healing, error) {
 	return report, nil
 }
 
-// Recovers is like Writer.Recovers, but also accepts the mark of a record's owner, which healing keeps in the message.
+// Recovers is like Writer.Recovers, but also accepts the mark of a record's owner or set, which healing keeps in the message.
 func Recovers(w record.Writer) bool {
-	w.Message, _, _ = strings.Cut(w.Message, " [owner ")
+	w.Message, _, _ = strings.Cut(w.Message, " [")
 	return w.Recovers()
 }

@@ -95,6 +95,8 @@ type member struct {
 	revision uint64
 	exists   bool
 	created  uint64 // as in entry
+	// returned is true if the entry is not stored, but follows from the mark in the record.
+	returned bool
 }
 
 func (s *openSet) member(ctx context.Context, ref registry.Ref) (m member, err error) {
@@ -120,6 +122,12 @@ func (s *openSet) member(ctx context.Context, ref registry.Ref) (m member, err e
 	rec, found, _, err := s.region.Get(ctx, target, 0, record.LevelLocal)
 	if m.exists = found; found && rec.Origin == (record.Origin{}) {
 		m.created = rec.CreateRevision
+	}
+	if err != nil || !found || m.Set == s.id {
+		return m, err
+	}
+	if m.returned, err = s.isReturned(ref, &rec); m.returned {
+		m.entry = s.next(m, pb.ApplySetAction_APPLY_SET_ACTION_CONFIRM, ref)
 	}
 	return m, err
 }

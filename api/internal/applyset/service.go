@@ -46,15 +46,20 @@ func (s *Service) Describe() rpc.Service {
 // StartApplySet begins a run.
 func (s *Service) StartApplySet(ctx context.Context, req *pb.StartApplySetRequest) (*pb.StartApplySetResponse, error) {
 	run := rand.Text()
-	err := s.change(ctx, req.GetSet(), "", func(set *openSet, txn *record.Txn) error {
-		if err := set.mayRun(ctx); err != nil {
-			return err
+	for more := true; more; {
+		err := s.change(ctx, req.GetSet(), "", func(set *openSet, txn *record.Txn) (err error) {
+			if err := set.mayRun(ctx); err != nil {
+				return err
+			}
+			if more, err = set.adopt(ctx, txn); err != nil {
+				return err
+			}
+			set.Run = run
+			return put(txn, set.key, set.storedSet)
+		})
+		if err != nil {
+			return nil, err
 		}
-		set.Run = run
-		return put(txn, set.key, set.storedSet)
-	})
-	if err != nil {
-		return nil, err
 	}
 	return &pb.StartApplySetResponse{Run: run}, nil
 }
@@ -113,24 +118,42 @@ func (s *Service) ListApplySet(ctx context.Context, req *pb.ListApplySetRequest)
 	if err != nil {
 		return nil, err
 	}
+	if err := set.requireHealed(); err != nil {
+		return nil, err
+	}
 	first, after, err := parsePageToken(req.GetPageToken())
 	if err != nil {
 		return nil, err
 	}
 	c, resp := core.CallFrom(ctx).Caller, &pb.ListApplySetResponse{}
+	add := func(e entry) error {
+		if !c.Principal.Allows(toSee(c, e.ref())) {
+			return set.denied(&c.Principal, "read")
+		}
+		resp.Members = append(resp.Members, &pb.ApplySetMember{Kind: e.Kind.Name(), Tenant: e.Tenant, Namespace: e.Namespace, Name: e.Name})
+		return nil
+	}
 	for i := first; i < len(set.Tenants); i, after = i+1, "" {
 		for e, err := range set.entries(ctx, set.Tenants[i], after) {
 			if err != nil {
 				return nil, err
 			}
-			if !c.Principal.Allows(toSee(c, e.ref())) {
-				return nil, set.denied(&c.Principal, "read")
+			if err := add(e); err != nil {
+				return nil, err
 			}
-			resp.Members = append(resp.Members, &pb.ApplySetMember{Kind: e.Kind.Name(), Tenant: e.Tenant, Namespace: e.Namespace, Name: e.Name})
 			if len(resp.Members) == pageSize {
 				resp.NextPageToken = fmt.Sprintf("%d.%s", i, digest(e.ref()))
 				return resp, nil
 			}
+		}
+	}
+	returned, err := set.returned(ctx) // a dry run has not stored their entries
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range returned {
+		if err := add(m.entry); err != nil {
+			return nil, err
 		}
 	}
 	return resp, nil

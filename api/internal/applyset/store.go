@@ -37,6 +37,10 @@ type storedSet struct {
 	Run string `json:"run"`
 	// Tenants have held entries of the set. The list is only appended to.
 	Tenants []uint32 `json:"tenants"`
+	// Incarnation is that of the region when a run last found the entries complete.
+	Incarnation uint64 `json:"incarnation,omitempty"`
+	// Complete is set while peers have returned, or may return, members without entries. See completeUntil.
+	Complete *uint64 `json:"complete,omitempty"`
 }
 
 // entry assigns a resource to a set.
@@ -66,6 +70,8 @@ type openSet struct {
 	id       setID
 	key      record.Key
 	revision uint64
+
+	federation record.Federation
 }
 
 // open authorizes a call in the namespace of a set, and reads the set. run, if set, must be the latest.
@@ -95,6 +101,9 @@ func (s *Service) open(ctx context.Context, verb access.Verb, name *pb.ApplySet,
 		return nil, err
 	}
 	if set.revision, err = set.read(ctx, set.key, &set.storedSet); err != nil {
+		return nil, err
+	}
+	if set.federation, err = s.federation(); err != nil {
 		return nil, err
 	}
 	if run != "" && run != set.Run {

@@ -62,19 +62,15 @@ func (s *applySet) path() string {
 }
 
 // tag adds the set to a change message. Unlike the membership, the message is written atomically with
-// the record, and in its home. Anyone can write such a message, so it never makes a record a member.
+// the record, and in its home. The server completes the mark; see registry.SetMark.
 func (s *applySet) tag(message string) string {
-	return strings.TrimSpace(message + " [set " + s.path() + "]")
+	return registry.SetMark{Path: s.path()}.AppendTo(message)
 }
-
-var setTag = regexp.MustCompile(`\[set ([a-z0-9-]+/[a-z0-9-]+/[a-z0-9-]+)\]$`)
 
 // writtenBy returns the path of the set that wrote a version, or the empty string.
 func writtenBy(r *pb.Resource) string {
-	if m := setTag.FindStringSubmatch(r.GetMessage()); m != nil {
-		return m[1]
-	}
-	return ""
+	_, mark := registry.CutSetMark(r.GetMessage())
+	return mark.Path
 }
 
 // start stops any other run of the set.

@@ -106,8 +106,19 @@ func (p *pruner) followTarget(ctx context.Context, x *candidate) error {
 		x.decide(resultKept, "you may not read "+p.title(target)+", which it may protect")
 		return nil
 	}
-	if slices.ContainsFunc(versions, func(v *pb.ResourceVersion) bool { return writtenBy(v.GetResource()) == p.r.set.path() }) && !versions[0].GetDeleted() {
+	switch {
+	case len(versions) == 0 || versions[0].GetDeleted():
+	case slices.ContainsFunc(versions, func(v *pb.ResourceVersion) bool { return writtenBy(v.GetResource()) == p.r.set.path() }):
 		x.decide(resultReleased, "it protects "+p.title(target)+", which has left the set")
+	case isRecovered(versions[len(versions)-1].GetResource()): // peers return only the last version
+		x.decide(resultKept, "it protects "+p.title(target)+", which may have left the set in a restore; use `supercluster delete`")
 	}
 	return err
+}
+
+// isRecovered reports whether a version is one that peers returned to a restored region.
+func isRecovered(r *pb.Resource) bool {
+	text, _ := registry.CutSetMark(r.GetMessage())
+	w := record.Writer{Actor: r.GetAuthor(), Message: text}
+	return w.Recovers()
 }

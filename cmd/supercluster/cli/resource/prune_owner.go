@@ -157,7 +157,7 @@ func unlessNotFound(err error) error {
 }
 
 // warnOfStrays reports the routes and gateways that the set wrote, but that are neither documents nor members. A restore
-// leaves them behind. They are not deleted, because anyone can write the message of a set.
+// leaves those behind whose mark has no region. They are not deleted, because anyone can write such a mark.
 func (p *pruner) warnOfStrays(ctx context.Context, obsolete []registry.Ref) error {
 	set := p.r.set
 	places := []registry.NamespaceKey{registry.NamespaceOf(set.name.GetTenant(), set.name.GetNamespace())}
