@@ -49,6 +49,17 @@ var emptyMeans = map[string]string{
 	"Waf.paranoia":         "mean 1",
 	"Limit.cost":           "mean the cost of a more general policy, or 1",
 	"Outliers.max_ejected": "mean 50 percent",
+
+	"Backend.region":                 "select every region",
+	"Placement.prefix":               "cover the whole namespace",
+	"Schema.prefix":                  "cover every name",
+	"Webhook.prefix":                 "send the changes of every name",
+	"Discovery.services":             "import every service",
+	"KubernetesDiscovery.namespaces": "follow every namespace",
+	"KubernetesDiscovery.selector":   "select every EndpointSlice",
+	"ConsulDiscovery.datacenter":     "select the datacenter of the agent",
+	"ConsulDiscovery.tags":           "import every instance",
+	"EtcdDiscovery.prefix":           "mean /services/",
 }
 
 func isNull(n *yaml.Node) bool { return n.Tag == "!!null" }
@@ -72,6 +83,9 @@ func (d Document) checkEmpty(f protoreflect.FieldDescriptor, key, value *yaml.No
 	means := emptyMeans[string(parent)+"."+string(f.Name())]
 	if slices.Contains(conditionMessages, parent) {
 		means = "match every request"
+	}
+	if (f.Name() == "tenant" || f.Name() == "namespace") && f.Kind() == protoreflect.StringKind {
+		means = "select the default " + string(f.Name())
 	}
 	if parent == "FlagCondition" && f.Name() != "attribute" {
 		means = "turn this operator off"

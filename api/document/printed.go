@@ -3,11 +3,13 @@ package document
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
 	"supercluster/registry"
 )
 
@@ -69,8 +71,8 @@ func (d Document) Expand(skip func(line int, reason string)) []Document {
 		return all
 	}
 	for _, kind := range registry.ResourceKinds() { // as `get -o yaml` prints it, with who wrote it beside it
-		if record := child(d.node, strings.ReplaceAll(kind, "-", "_")); child(record, "meta") != nil {
-			return []Document{d.of(kind, record)}
+		if inner := child(d.node, strings.ReplaceAll(kind, "-", "_")); child(inner, "meta") != nil {
+			return []Document{d.of(kind, inner)}
 		}
 	}
 	if child(d.node, "meta") != nil {
@@ -81,6 +83,16 @@ func (d Document) Expand(skip func(line int, reason string)) []Document {
 		}
 	}
 	return []Document{d}
+}
+
+// IsResource reports whether a document is meant for `apply`, and not for another program such as kubectl.
+func (d Document) IsResource() bool {
+	if child(d.node, "apiVersion") != nil {
+		return false
+	}
+	return slices.ContainsFunc(d.Expand(func(int, string) {}), func(part Document) bool {
+		return registry.KindOf(record.KindNamed(strings.ToLower(childText(part.node, "kind")))).Document != nil
+	})
 }
 
 // of gives a document of a kind.

@@ -52,6 +52,7 @@ func TestFlags_HonouredOrRejected(t *testing.T) {
 		{"config get a --watch --revision 3", "cannot be used together"},
 		{"rollout status --watch --wait 1s", "cannot be used together"},
 		{"lookup web --region a --all-regions", "cannot be used together"},
+		{"federation superseded --export --kind rout", `"rout"`},
 		{"get route --revision 3", "--revision: requires a NAME"},
 		{"get route a --prefix b", "--prefix: filters a list"},
 		{"explain route --host a --zone b", "--zone: applies to a service"},
@@ -97,14 +98,12 @@ func TestFlags_HonouredOrRejected(t *testing.T) {
 	}
 }
 
-// Scripts that pass the same flags to every command, or variables that are unset, keep working.
+// Scripts that pass the same flags to every command keep working, unless a flag would narrow a write or an export.
 func TestFlags_OfWrapperScriptsGetAWarning(t *testing.T) {
 	t.Setenv("SUPERCLUSTER_SERVER", nowhere)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	for args, want := range map[string]string{
-		"lookup web --tag=":            "warning: --tag is empty",
-		"config delete a --namespace=": "warning: --namespace is empty",
-		"config get a --session=":      "warning: --session is empty",
+		"status -t shop":               "warning: --tenant has no effect",
 		"config put a b --level local": "warning: --level has no effect on `supercluster config put`",
 		"status --max-age 1s":          "warning: --max-age has no effect",
 	} {

@@ -254,9 +254,10 @@ func (c *consulSource) testExpiry(d *discovery) {
 // would refuse the address of a server, but cannot know that of a load balancer.
 func testOwnConsulAPI(d *discovery) {
 	balancer := startGate(d.session, "https://"+d.region.http[d.region.followerNode()], func(*http.Request) bool { return false })
+	token := d.run(d.region.command(d.ctx(), d.region.group.Dir, "-t", d.tenant, "token", "create", "loop"))
 	d.cli(fmt.Sprintf("{kind: binding, name: loop, namespaces: [loop], roles: [admin], subjects: [{token: loop}]}\n---\n"+cartInstance, 1, false), "apply", "-f", "-")
 	d.apply(object{
-		"secret": strings.TrimSpace(d.cli("", "token", "create", "loop")), "service_prefix": "copy-",
+		"secret": strings.TrimSpace(token), "service_prefix": "copy-",
 		"consul": object{"address": balancer.url, "token_secret": "credential", "namespace": "loop", "register": []string{"*"}},
 	})
 	for count := uint32(1); count <= 3; count++ {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"os"
 	"regexp"
 	"slices"
@@ -22,15 +23,15 @@ func (a *App) checkFlags(cmd *cobra.Command, args []string) error {
 	}
 	a.timeoutGiven = FlagIsSet(cmd, "timeout")
 	err := checkTokenFlags(cmd)
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if err == nil {
-			err = a.checkValue(cmd, f)
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if err == nil && f.Changed {
+			err = cmp.Or(checkNotEmpty(cmd, f), checkValue(cmd, f))
 		}
 	})
 	if err != nil {
 		return err
 	}
-	if err := checkExclusive(cmd); err != nil {
+	if err := cmp.Or(checkArguments(cmd, args), checkExclusive(cmd)); err != nil {
 		return err
 	}
 	if inGroup(cmd, "dev") && !FlagIsSet(cmd, "regions") {
@@ -73,16 +74,9 @@ var zeroHints = map[string]string{
 
 const leaveOut = "omit the flag to use the default"
 
-// mayBeEmpty lists the flags for which the empty string is a value like any other.
-var mayBeEmpty = []string{"message", "description", "output-text", "prefix", "zone", "plan", "metrics", "check-send", "check-expect"}
-
-// neverEmpty lists the flags whose empty value would drop a safeguard or name no file. For other
-// flags it gets a warning, because scripts pass variables that may be unset.
-var neverEmpty = []string{"request-id", "out", "file", "with", "chain", "lease", "end"}
-
-// checkValue checks the value of a flag that was given. A flag also takes 0 or the empty string if
-// its help says what that means ("0 is ...", "empty ...").
-func (a *App) checkValue(cmd *cobra.Command, f *pflag.Flag) error {
+// checkValue checks the value of a flag that was given. A flag also takes 0 if its help says what
+// that means ("0 is ...").
+func checkValue(cmd *cobra.Command, f *pflag.Flag) error {
 	name, text := "--"+f.Name, f.Value.String()
 	switch f.Value.Type() {
 	case "int", "int32", "int64", "uint32", "uint64", "duration":
@@ -96,17 +90,7 @@ func (a *App) checkValue(cmd *cobra.Command, f *pflag.Flag) error {
 			return fault.Field(name, "must be greater than 0").WithHint("%s", hint)
 		}
 	case "string":
-		if text == "" && !slices.Contains(mayBeEmpty, f.Name) && !strings.Contains(f.Usage, "empty") && !isConfigKey(cmd, f) {
-			if slices.Contains(neverEmpty, f.Name) {
-				return fault.Field(name, "is empty").WithHint("specify a value, or omit the flag")
-			}
-			a.Remark("warning: %s is empty", name)
-		}
 		return checkPathFlag(cmd, f)
-	case "stringSlice":
-		if text == "[]" {
-			return fault.Field(name, "is empty").WithHint("specify a value, or omit the flag")
-		}
 	}
 	return nil
 }

@@ -24,6 +24,7 @@ var (
 	localCommands = []string{
 		"tls", "region init", "manual", "version", "context ls", "context use", "context get", "context delete", "backup ls", "backup verify", "rbac init", "rbac reset",
 		"import verify", "proxy drain", "proxy install", "proxy redirect",
+		"import ingress", "backup keygen",
 	}
 	// regionCommands are about the region as a whole.
 	regionCommands = []string{
@@ -33,7 +34,15 @@ var (
 		"federation import", "federation quarantine", "audit verify", "whoami", "login", "logout", "issuer", "mesh ca",
 	}
 	// tenantCommands are about a tenant as a whole.
-	tenantCommands = []string{"namespace", "placement ls", "auth", "token", "rbac roles", "secret keys", "secret rekey"}
+	tenantCommands = []string{"namespace", "placement ls", "auth", "token", "rbac roles", "secret keys", "secret rekey", "rbac shared"}
+	// displayCommands change nothing and export nothing. So does every command that has one of displayVerbs as its name.
+	displayCommands = []string{
+		"version", "whoami", "doctor", "upgrade check", "rbac roles", "rbac shared", "secret keys", "import ingress",
+		"region drains", "region readiness", "federation links", "federation lag", "federation channels", "federation quarantine",
+	}
+	displayVerbs = []string{"get", "list", "ls", "status", "history", "diff", "verify"}
+	// processCommands act on a process of this machine, whichever server the flags name.
+	processCommands = []string{"rbac init", "rbac reset", "proxy drain"}
 )
 
 // inGroup reports whether a command is one of those named, or below one.
@@ -42,8 +51,9 @@ func inGroup(cmd *cobra.Command, names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return path == name || strings.HasPrefix(path, name+" ") })
 }
 
-// checkScope handles inherited flags that a command does not use. They get a warning and not an
-// error, because wrapper scripts pass them to every command.
+// checkScope handles inherited flags that a command does not use. A selector is an error if the
+// command writes or exports, because it would affect more than the caller asked for. Otherwise the flag
+// gets a warning, because wrapper scripts pass the same flags to every command.
 func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 	if inGroup(cmd, "tls") {
 		why := "applies to server connections; `supercluster tls` reads its CA from the --from or --out directory"
@@ -70,6 +80,8 @@ func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 		unused = []string{"context"}
 	case inGroup(cmd, "token create") && cmd.Flags().Changed("service"): // the binding is for the namespace
 	case inGroup(cmd, "token revoke") && FlagIsSet(cmd, "api") && cmd.Flag("api").Value.String() != "native":
+	case inGroup(cmd, "kv advance-revision") && !FlagIsSet(cmd, "namespace"):
+		unused = []string{"tenant"}
 	case inGroup(cmd, regionCommands...), kind == "tenant", kind == "backup-schedule":
 		unused = []string{"tenant", "namespace"}
 	case inGroup(cmd, tenantCommands...), kind == "namespace", kind == "role", kind == "binding":
@@ -79,9 +91,36 @@ func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 		unused = append(unused, "level", "max-age", "session")
 	}
 	for _, name := range unused {
-		if FlagIsSet(cmd, name) {
+		switch {
+		case !FlagIsSet(cmd, name), namesArgument(cmd, name, args):
+		case wouldNarrow(cmd, name):
+			return fault.Field("--"+name, "cannot limit `%s`, which does not use it", cmd.CommandPath()).
+				WithHint("omit the flag; a default can be set in SUPERCLUSTER_%s", strings.ToUpper(name))
+		default:
 			a.Remark("warning: --%s has no effect on `%s`", name, cmd.CommandPath())
 		}
 	}
 	return nil
+}
+
+// wouldNarrow reports whether an inherited flag would select a part of what a command writes or exports.
+func wouldNarrow(cmd *cobra.Command, flag string) bool {
+	switch flag {
+	case "tenant", "namespace":
+		return !cmd.HasSubCommands() && !inGroup(cmd, displayCommands...) && !slices.Contains(displayVerbs, cmd.Name())
+	case "server", "context":
+		return inGroup(cmd, processCommands...)
+	default:
+		return false
+	}
+}
+
+// namesArgument reports whether --tenant or --namespace repeats the name that a command is about, as in
+// `tenant create shop -t shop`.
+func namesArgument(cmd *cobra.Command, flag string, args []string) bool {
+	value := cmd.Flag(flag).Value.String()
+	if inGroup(cmd, kindVerbs...) {
+		return len(args) > 1 && KindName(args[0]) == flag && args[1] == value
+	}
+	return inGroup(cmd, flag) && len(args) > 0 && args[0] == value
 }

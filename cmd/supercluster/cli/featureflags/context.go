@@ -24,6 +24,9 @@ func (f *contextFlag) Type() string   { return "stringArray" }
 func (f *contextFlag) String() string { return strings.Join(f.values, ",") }
 
 func (f *contextFlag) Set(text string) error {
+	if text == "" {
+		return fault.New(fault.Invalid, "is empty")
+	}
 	if !strings.Contains(text, "=") && !startsLikeJSON(text) {
 		return f.cmd.Root().PersistentFlags().Set("context", text)
 	}

@@ -12,6 +12,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/fault"
+	"supercluster/registry"
 )
 
 const adoptHelp = `
@@ -68,6 +69,9 @@ and the copies that an abandoned "region retire --move-data" has left here. Of t
 			}
 		case cli.FlagIsSet(cmd, "yes"):
 			return fault.Field("--yes", "requires --discard")
+		}
+		if _, err := registry.ResourceKind(cli.KindName(*kind)); *kind != "" && err != nil {
+			return err
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			service, prefix := pb.NewAdoptionServiceClient(c.Conn), cmp.Or(args...)

@@ -56,12 +56,6 @@ func drainCommand(a *cli.App, cmd *cobra.Command, req *pb.DrainRegionRequest) *c
 	f.BoolVar(&req.DryRun, "dry-run", false, "show where the traffic would go and whether it fits, without moving it")
 	over, detach := f.Duration("over", 0, "move the traffic in ten steps over this time, instead of at once"), f.Bool("detach", false, "return after the first step")
 	cmd.Args, cmd.RunE = cli.Args(1, 1), func(_ *cobra.Command, args []string) error {
-		if err := cli.RejectFlags(cmd, "cannot limit a drain, which applies to all tenants and namespaces", "tenant", "namespace"); err != nil {
-			return err
-		}
-		if f.Changed("zone") && req.GetZone() == "" {
-			return fault.Field("--zone", "is empty").WithHint("omit the flag for the whole region")
-		}
 		req.Region, req.Over = args[0], durationpb.New(*over)
 		if length, err := f.GetDuration("for"); err == nil && f.Changed("for") {
 			req.Duration = durationpb.New(length)

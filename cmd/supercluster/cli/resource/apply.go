@@ -71,7 +71,7 @@ addresses that it no longer lists are deleted.
 --set records the documents as members of a set, which is identified by its name, --tenant and --namespace. With
 --prune, members that the files no longer contain are deleted once all documents are written, routes before their
 policies. Tenants, placements, secrets with values and namespaces that are not empty are kept. A file without documents
-is an error. See docs/guides/pruning.md.
+is an error, and so are documents in a directory that are not read. See docs/guides/pruning.md.
 
 The fields of each kind are documented in docs/reference/kinds. --schema prints them as a JSON Schema for editors.`,
 		Example: `  supercluster apply -f shop.yaml --dry-run --diff
@@ -106,6 +106,9 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 			if err != nil {
 				return err
 			}
+			if err := checkScopeFlags(cmd, all, *set != ""); err != nil {
+				return err
+			}
 			c.UseRequestID(cmd)
 			c.AtOnce = *atOnce
 			run := &applyRun{a: a, c: c, dry: *dry, diff: *changes, message: *message, prune: *prune}
@@ -128,18 +131,26 @@ func printApplySchema(a *cli.App, cmd *cobra.Command) error {
 }
 
 // namedFiles is Files for the values of --file.
-func namedFiles(a *cli.App, files []string) ([]string, error) {
+func namedFiles(files []string) ([]string, error) {
 	if len(files) == 0 {
 		return nil, fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
 	}
 	if slices.Contains(files, "") {
 		return nil, fault.Field("--file", "is empty").WithHint("use -f FILE, or -f - for standard input")
 	}
-	return Files(a, files)
+	return Files(files)
 }
 
 func readDocuments(a *cli.App, paths []string, prune bool) ([]document.Document, error) {
 	texts, err := ReadTexts(a, paths)
+	if err != nil {
+		return nil, err
+	}
+	if prune {
+		err = RequireAllRead(paths)
+	} else {
+		err = warnOfUnread(a, paths)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -6,12 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 )
 
 // Files replaces each directory in a list with the YAML and JSON files in it, sorted by name.
-func Files(a *cli.App, paths []string) (files []string, err error) {
+func Files(paths []string) (files []string, err error) {
 	for _, path := range paths {
 		if path == "-" || !isDirectory(path) {
 			files = append(files, path)
@@ -23,19 +22,24 @@ func Files(a *cli.App, paths []string) (files []string, err error) {
 		}
 		before := len(files)
 		for _, e := range entries {
-			switch file := filepath.Join(path, e.Name()); {
-			case strings.HasPrefix(e.Name(), "."): // files of editors, and the links of a Kubernetes volume
-			case isDirectory(file):
-				a.Remark("warning: the subdirectory %s is not read; specify it with another -f", file)
-			case slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(file))):
+			file := filepath.Join(path, e.Name())
+			if !isHidden(e.Name()) && hasDocumentExtension(file) && !isDirectory(file) {
 				files = append(files, file)
 			}
 		}
 		if len(files) == before {
-			return nil, fault.New(fault.Invalid, "the directory %s contains no .yaml, .yml or .json files", path)
+			return nil, fault.New(fault.Invalid, "the directory %s contains no .yaml, .yml or .json files", path).
+				WithHint("subdirectories are not read; specify each with its own -f")
 		}
 	}
 	return files, nil
+}
+
+// isHidden is true for the files of editors and version control, and for the links of a Kubernetes volume.
+func isHidden(name string) bool { return strings.HasPrefix(name, ".") }
+
+func hasDocumentExtension(file string) bool {
+	return slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(file)))
 }
 
 func isDirectory(path string) bool {

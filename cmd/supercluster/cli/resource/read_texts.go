@@ -25,7 +25,7 @@ type Options struct {
 
 // ReadTexts reads files and directories as `apply` does.
 func ReadTexts(a *cli.App, paths []string) (texts []Text, err error) {
-	files, err := namedFiles(a, paths)
+	files, err := namedFiles(paths)
 	if err != nil {
 		return nil, err
 	}

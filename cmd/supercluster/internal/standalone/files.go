@@ -2,12 +2,10 @@ package standalone
 
 import (
 	"context"
-	"io"
 	"os"
 	"slices"
 	"time"
 
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/fault"
 )
@@ -29,7 +27,7 @@ type snapshot []fileState
 
 // examine returns the state of the files that some paths stand for. Reading them reports any error.
 func examine(paths []string) (s snapshot) {
-	files, _ := resource.Files(&cli.App{Err: io.Discard}, paths)
+	files, _ := resource.Files(paths)
 	for _, path := range files {
 		info, _ := os.Stat(path)
 		s = append(s, fileState{path, info})

@@ -87,6 +87,8 @@ type Region struct {
 	read    snapshot
 	current *configuration
 	reloads reloads
+	// incomplete is true if the last version was rejected for documents that are not read, which read does not cover.
+	incomplete bool
 	// copy is the content that the saved configuration should have, or nil if none is needed.
 	copy []byte
 	// opened has the sockets of the last version that the proxy accepted entirely.
@@ -130,11 +132,16 @@ func New(cfg Config) (*Region, Report, error) {
 
 // load reads and validates the files. It rejects the hazards that they add to a configuration that is being served.
 func (r *Region) load(files snapshot) (*configuration, error) {
+	r.incomplete = false
 	if err := files.check(r.cfg.CheckOnly); err != nil {
 		return nil, err
 	}
 	texts, err := resource.ReadTexts(r.cfg.App, r.cfg.Paths)
 	if err != nil {
+		return nil, err
+	}
+	err = resource.RequireAllRead(r.cfg.Paths)
+	if r.incomplete = err != nil; r.incomplete {
 		return nil, err
 	}
 	if c := r.edited(texts); c != nil {

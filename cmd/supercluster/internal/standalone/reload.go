@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -38,9 +39,12 @@ func (r *Region) follow(ctx context.Context) {
 		return
 	}
 	saving := rate.Sometimes{Interval: time.Second}
-	idle := func() bool {
-		saving.Do(func() { r.keepSaved() })
-		return r.portsFreed()
+	idle := func() (complete bool) {
+		saving.Do(func() {
+			r.keepSaved()
+			complete = r.incomplete && resource.RequireAllRead(r.cfg.Paths) == nil
+		})
+		return complete || r.portsFreed()
 	}
 	for {
 		files, ok := awaitChange(ctx, r.cfg.Paths, r.read, r.cfg.Reload, idle)
