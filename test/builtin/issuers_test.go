@@ -33,7 +33,7 @@ func TestForeignIssuers(t *testing.T) {
 {kind: route, namespace: edge, name: NAME, hosts: ['*'], prefix: /NAME, backends: [{namespace: SPACE, service: NAME}]}`))
 	}
 	r.write("lb.yaml", documents...)
-	r.run("proxy run lb -f lb.yaml --check --foreign-issuers= --listen "+r.address, 2, "must be https URLs")
+	r.run("proxy run lb -f lb.yaml --check --foreign-issuers= --listen "+r.address, 2, "--foreign-issuers: is empty")
 	p := r.proxy("-f lb.yaml -n edge --issuer-ca ca.pem --foreign-issuers " + issuer.URL + "/listed")
 	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 	token := encode(`{"alg": "EdDSA"}`) + "." + encode(`{"iss": "a", "aud": "b", "exp": 4000000000}`) + "." + encode("signature")

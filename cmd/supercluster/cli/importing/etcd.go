@@ -85,9 +85,6 @@ func (e *etcdFlags) check(cmd *cobra.Command) error {
 	if !cmd.Flags().Changed("snapshot") {
 		return nil
 	}
-	if e.snapshot == "" {
-		return fault.Field("--snapshot", "is empty").WithHint("specify a file, or omit the flag")
-	}
 	return cmp.Or(cli.CheckLocalPath("--snapshot", e.snapshot), cli.RejectFlags(cmd, "applies to a running cluster, not to --snapshot",
 		"follow", "etcd-endpoints", "etcd-cacert", "etcd-cert", "etcd-key", "etcd-user", "etcd-password-file"))
 }

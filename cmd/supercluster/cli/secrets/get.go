@@ -38,8 +38,6 @@ A version that is deleted, expired or destroyed exits with code 4.`,
 		switch {
 		case err != nil:
 			return err
-		case *name == "" && cmd.Flags().Changed("field"):
-			return fault.Field("--field", "is empty").WithHint("specify a field, or --reveal for all fields")
 		case *previous && version != 0:
 			return fault.Field("--previous", "cannot be combined with --version")
 		case *watch && (*all || *name != ""):

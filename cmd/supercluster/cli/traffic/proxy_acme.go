@@ -46,8 +46,6 @@ func (a *acmeFlags) read(cmd *cobra.Command, app *cli.App) error {
 		case !given(name):
 		case !given("acme"):
 			return fault.Field("--"+name, "requires --acme").WithHint("add --acme EMAIL, or omit the flag")
-		case cmd.Flag(name).Value.String() == "":
-			return fault.Field("--"+name, "is empty").WithHint("specify a value, or omit the flag")
 		}
 	}
 	if !given("acme") {

@@ -109,8 +109,6 @@ func (b *bootstrapFlags) checkStats(cmd *cobra.Command) error {
 		return nil
 	case b.grpc:
 		return fault.Field(flag, "is only valid for Envoy, not with --grpc")
-	case b.envoy.Stats == "":
-		return fault.Field(flag, "is empty").WithHint("use routes, services or listeners, or omit the flag")
 	}
 	_, err := resources.ParseStatsLevel(flag, b.envoy.Stats, ir.Role(cmp.Or(b.envoy.Role, string(ir.RoleEdge))))
 	return err
@@ -136,10 +134,6 @@ func (b *bootstrapFlags) checkWorkingSet(cmd *cobra.Command) error {
 		return cli.RejectFlags(cmd, "cannot be used with --transparent, which finds services by their addresses", "listen", "uses", "services")
 	case o.Listen == "":
 		return cli.RejectFlags(cmd, "requires --listen: without it, a sidecar receives only the services of --upstream", "uses", "services")
-	case cmd.Flags().Changed("uses") && len(o.Uses) == 0:
-		return fault.Field("--uses", "is empty").WithHint("specify a service, or omit the flag")
-	case cmd.Flags().Changed("services") && o.Services == "":
-		return fault.Field("--services", "is empty").WithHint("specify auto, all or on-demand, or omit the flag")
 	}
 	_, err := resources.ParseUses("--uses", o.Uses, registry.DefaultNamespace)
 	return cmp.Or(err, resources.CheckServices("--services", o.Services, len(o.Uses) > 0))
@@ -153,9 +147,6 @@ func (b *bootstrapFlags) checkAllowedPaths() (err error) {
 		return fault.Field(flag, "is only valid for Envoy, not with --grpc")
 	}
 	for n := range dirs {
-		if dirs[n] == "" {
-			return fault.Field(flag, "is empty").WithHint("specify a directory, or omit the flag")
-		}
 		if dirs[n], err = config.Path(dirs[n]); err != nil {
 			return err
 		}
@@ -190,11 +181,6 @@ func (b *bootstrapFlags) checkMeshGateway(cmd *cobra.Command) error {
 // checkService validates --service and the flags that depend on it, and sets the role that it implies.
 func (b *bootstrapFlags) checkService(cmd *cobra.Command) error {
 	o := &b.envoy
-	for _, name := range []string{"service", "instance", "sidecar-bind", "app-address"} {
-		if f := cmd.Flags().Lookup(name); f.Changed && f.Value.String() == "" {
-			return fault.Field("--"+name, "is empty").WithHint("specify a value, or omit the flag")
-		}
-	}
 	if o.Service == "" {
 		for _, name := range []string{"instance", "upstream", "sidecar-bind", "app-address", "transparent"} {
 			if cmd.Flags().Changed(name) {
