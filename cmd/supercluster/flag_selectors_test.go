@@ -70,7 +70,8 @@ func TestSelectors_WithoutEffectInEveryCommand(t *testing.T) {
 			if root.PersistentPreRunE(c, nil) != nil {
 				rejected++
 			}
-			acts := slices.ContainsFunc([]string{"request-id", "yes", "force", "out", "export"}, func(flag string) bool { return c.Flag(flag) != nil })
+			has := func(flag string) bool { return c.Flag(flag) != nil }
+			acts := slices.ContainsFunc([]string{"request-id", "yes", "force", "out", "export"}, has)
 			if acts && warnings.Len() > 0 {
 				t.Errorf("%s: %s", c.CommandPath(), warnings.String())
 			}
