@@ -1,5 +1,5 @@
 // The fixtures of all browser tests. Every test fails on a script error, a violation of the content
-// security policy, an alert box, or a request to another host.
+// security policy, an alert box, a request to another host, or a query parameter that the API lacks.
 import { AxeBuilder } from "@axe-core/playwright";
 import { test as base, expect, type Page } from "@playwright/test";
 import { Server } from "./server";
@@ -43,6 +43,10 @@ export const test = base.extend<{ problems: string[] }, Servers>({
       context.on("request", (request) => {
         const url = new URL(request.url());
         if (url.hostname && !["127.0.0.1", "localhost"].includes(url.hostname)) problems.push(`request to ${url}`);
+      });
+      context.on("response", async (response) => {
+        const text = response.status() === 400 ? await response.text().catch(() => "") : "";
+        if (text.includes("query parameter")) problems.push(`${response.url()}: ${text}`);
       });
       await context.exposeFunction("reportProblem", (text: string) => problems.push(text));
       await context.addInitScript(() => {

@@ -1,4 +1,4 @@
-import { call } from "./editing";
+import { button, call } from "./editing";
 import { confirm, expect, hostile, review, test } from "./fixtures";
 
 test("a secret's values reach the page only when they are revealed", async ({ page, dev }) => {
@@ -38,16 +38,16 @@ test("a secret's values reach the page only when they are revealed", async ({ pa
   expect([await field("user"), await field("password"), reveals]).toEqual(["app", "second", 1]);
 
   // The commands that the dialogs show have the same effect as their buttons.
-  for (const [number, button, result] of [
+  for (const [number, label, result] of [
     [1, "Roll back", () => expect(version(3)).toContainText("current")],
     [3, "Delete", () => expect(version(3)).toContainText("deleted")],
     [3, "Undelete", () => expect(version(3)).toContainText("active")],
     [2, "Destroy", () => expect(version(2)).toContainText("destroyed")],
   ] as const) {
-    await version(number).getByRole("button", { name: button, exact: true }).click();
+    await version(number).getByRole("button", { name: label, exact: true }).click();
     const command = await page.getByTestId("command").textContent();
     await page.keyboard.press("Escape");
-    await dev.sh(command!);
+    await dev.sh(command!, { SUPERCLUSTER_YES: "1" });
     await result();
   }
   await version(1).getByRole("button", { name: "Destroy" }).click();
@@ -114,4 +114,26 @@ test("a new version keeps, changes or removes each field, also of a deleted or e
   await page.getByLabel("Action for host").selectOption("Remove");
   await confirm(page, "Write");
   expect(await fields()).toEqual({ user: "app", password: "third" });
+});
+
+test("deleting a secret can be undone, and destroying it cannot", async ({ page, dev }) => {
+  const value = () => dev.sh("supercluster secret get doomed --field password");
+  await dev.sh("supercluster secret put doomed password=kept");
+  await page.goto(dev.url("resources/secret/doomed"));
+  await button(page, "Delete").click();
+  await expect(page.getByRole("dialog")).toContainText("until you undelete them");
+  await confirm(page, "Delete");
+  await expect(value()).rejects.toThrow(/deleted/);
+
+  await page.goto(dev.url("secrets/doomed"));
+  await button(page, "Undelete").click();
+  await confirm(page, "Undelete");
+  expect(await value()).toBe("kept");
+
+  await button(page, "Destroy secret").click();
+  await page.getByLabel("Type doomed to confirm").fill("doomed");
+  await review(page, "secret-destroy");
+  await confirm(page, "Destroy");
+  await expect(page).toHaveURL(dev.url("secrets"));
+  await expect(dev.sh("supercluster secret undelete doomed")).rejects.toThrow(/there is no secret/);
 });

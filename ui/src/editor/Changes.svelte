@@ -86,8 +86,7 @@
   }
 
   /** Describes what a rollback cannot restore after a delete, if anything. */
-  function lossOfDelete({ name, conditional_delete }: typeof kind): string | undefined {
-    if (name === "secret") return "All its versions are destroyed. This cannot be undone.";
+  function lossOfDelete({ conditional_delete }: typeof kind): string | undefined {
     // The kinds without a conditional delete are those that contain or control other resources.
     if (conditional_delete) return undefined;
     return "This also affects whatever it contains or controls, and a rollback restores only the resource itself.";
@@ -97,10 +96,14 @@
     const revision = kind.conditional_delete ? current : undefined;
     const [what, deleted] = [target, ondeleted];
     const irreversible = lossOfDelete(kind);
+    const reversible =
+      kind.name === "secret"
+        ? "Its versions cannot be read until you undelete them on the secret's page. A secret without versions is removed."
+        : "Its history is kept, so you can restore it.";
     message = "";
     const done = await act({
       title: `Delete the ${noun(kind)} ${what.name}?`,
-      text: irreversible ?? "Its history is kept, so you can restore it.",
+      text: irreversible ?? reversible,
       confirm: "Delete",
       destructive: true,
       retype: irreversible && what.name,

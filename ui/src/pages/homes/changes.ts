@@ -45,7 +45,9 @@ export function restore(where: Where, { kind, name, region, kept, deleted, revis
     const params = { ...where, expect_revision: revision, "options.message": message };
     return api.delete(`/resources/${kind.name}/${segment(name)}`, params);
   }
-  const resource = { [kind.field]: kept?.[kind.field as keyof Resource] };
+  // The change replaces the whole record, and the server requires that the removal of a service's TLS is explicit.
+  const service = kept?.service && { ...kept.service, remove: kept.service.tls ? undefined : ["tls"] };
+  const resource = { [kind.field]: service ?? kept?.[kind.field as keyof Resource] };
   return api.put("/resources", { resource, expect_revision: revision, create_only: !revision, options: { message } });
 }
 

@@ -23,9 +23,10 @@
   const doctor = query(() => (mayDiagnose ? api.get<DiagnoseResponse>("/doctor") : undefined), { poll: 5000 });
   const tones: Record<string, Tone> = { ok: "good", failing: "bad", starting: "info", paused: "warning" };
 
-  function plan({ every = "86400s", changes_every = "60s", keep, recipients }: BackupSchedule): string {
+  function plan({ every = "86400s", changes_every = "60s", keep, recipients, plaintext }: BackupSchedule): string {
     const changes = seconds(changes_every) ? `, changes every ${duration(changes_every)}` : "";
-    return `Full every ${duration(every)}${changes}; keeps ${keep || 7}${recipients.length ? "; encrypted" : ""}`;
+    const encryption = plaintext ? "; not encrypted" : recipients.length ? "; encrypted for its recipients" : "";
+    return `Full every ${duration(every)}${changes}; keeps ${keep || 7}${encryption}`;
   }
 </script>
 

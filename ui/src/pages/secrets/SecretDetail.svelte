@@ -2,7 +2,7 @@
   import { may } from "../../api/access.svelte";
   import { api, segment } from "../../api/http";
   import { query } from "../../api/query.svelte";
-  import type { GetResourceResponse, SecretStatus } from "../../api/types";
+  import type { GetResourceResponse, Secret, SecretStatus } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Load from "../../components/Load.svelte";
   import Message from "../../components/Message.svelte";
@@ -10,8 +10,8 @@
   import Page from "../../components/Page.svelte";
   import Time from "../../components/Time.svelte";
   import StaleCopies from "../../editor/StaleCopies.svelte";
-  import { href, scope } from "../../shell/router.svelte";
-  import { rotate } from "./change";
+  import { href, navigate, scope } from "../../shell/router.svelte";
+  import { destroyAll, rotate } from "./change";
   import Fields from "./Fields.svelte";
   import { currentOf, rotationOf } from "./metadata";
   import Versions from "./Versions.svelte";
@@ -26,10 +26,17 @@
   const current = $derived(secret && currentOf(secret));
   // It changes with the value, also if the secret was removed and created again.
   const identity = $derived(`${current?.version} ${current?.created}`);
+
+  async function destroy(shown: Secret): Promise<void> {
+    if (await destroyAll(shown)) navigate(href(["secrets"]), { replace: true });
+  }
 </script>
 
 <Page title={name} trail={[{ title: "Secrets", href: href(["secrets"]) }]}>
   {#snippet actions()}
+    {#if secret && !secret.status?.home && may("delete", "secret", name)}
+      <button onclick={() => destroy(secret)}>Destroy secret</button>
+    {/if}
     {#if secret && !secret.status?.home && may("put", "secret", name)}
       <a class="button" href={href(["resources", "secret", name])}>Settings</a>
       {#if secret.rotation}<button onclick={() => rotate(secret)}>Rotate</button>{/if}

@@ -74,3 +74,18 @@ export const destroy = (secret: Secret, version: string): Promise<boolean> =>
     run: () => post("delete", secret, { versions: [version], destroy: true }),
     done: `Destroyed version ${version}.`,
   });
+
+export function destroyAll(secret: Secret): Promise<boolean> {
+  const { tenant, namespace, name, meta, source, status } = secret;
+  const expect_revision = source?.revision ?? meta?.modify_revision;
+  return act({
+    title: `Destroy ${name} with all its versions?`,
+    text: "This cannot be undone. Existing backups still contain the versions.",
+    confirm: "Destroy",
+    destructive: true,
+    retype: name,
+    command: () => command("destroy", secret, ["--if-version", status?.version ?? "0"]),
+    run: () => api.delete(`/resources/secret/${segment(name)}`, { tenant, namespace, expect_revision, destroy: true }),
+    done: `Destroyed ${name}.`,
+  });
+}
