@@ -69,7 +69,7 @@ func errPending(r *RolloutView, create bool) error {
 	}
 	return fault.New(kind, "%s has a pending version: %s is rolling out", r.Policy(), r.describe()).WithRevision(r.Revision()).
 		WithHint("`supercluster diff %s --level home` shows it; wait for the rollout, end it with `supercluster rollout stop %s`, "+
-			"or replace it with --if-revision %d", what, what, r.Revision())
+			"or name it with --if-revision %d in `put`, `rollback` or `delete`", what, what, r.Revision())
 }
 
 // checkControl rejects an action that is meant for another version than the candidate. A promotion skips the remaining
