@@ -43,5 +43,8 @@ func (r *Region) nodeFor(op *record.Op) (*node.Node, error) {
 	if p == nil {
 		return nil, errStarting
 	}
+	if op.HasRequestHashes() && !p.bindsRequests() {
+		op.DropRequestHashes()
+	}
 	return p.node, p.allApply(op.Level())
 }

@@ -1,6 +1,10 @@
 package core
 
-import "context"
+import (
+	"context"
+
+	"supercluster/registry"
+)
 
 // Call is the state of one API call that handlers and forwarding share.
 type Call struct {
@@ -24,6 +28,8 @@ type Call struct {
 	Defer Deferrer
 	// OmitConfig is set if the client does not read the entry in the response to PutConfig.
 	OmitConfig bool
+
+	digest registry.RequestDigest
 }
 
 type callKey struct{}

@@ -88,7 +88,7 @@ func (w *Writes) Propose(ctx context.Context, op record.Op) (record.Result, erro
 }
 
 func (w *Writes) propose(ctx context.Context, op record.Op) (record.Result, error) {
-	res, err := w.cfg.Region.Propose(ctx, op)
+	res, err := w.submit(ctx, op)
 	return res, w.judge(op, res, err)
 }
 
@@ -102,7 +102,7 @@ func (w *Writes) judge(op record.Op, res record.Result, err error) error {
 
 // Apply is Propose for operations that the registry has not built. A comparison that does not hold is no error.
 func (w *Writes) Apply(ctx context.Context, op record.Op) (record.Result, error) {
-	res, err := w.cfg.Region.Propose(ctx, op)
+	res, err := w.submit(ctx, op)
 	return res, w.judgeQuota(op, res, err)
 }
 
@@ -177,7 +177,7 @@ func (w *Writes) Txn(ctx context.Context, build Build) (record.Op, record.Result
 	if err != nil {
 		return op, record.Result{}, err
 	}
-	res, err := w.cfg.Region.Propose(ctx, op)
+	res, err := w.submit(ctx, op)
 	switch {
 	case res.Status != record.StatusOK:
 		err = w.outcome(op, res)

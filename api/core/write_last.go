@@ -35,10 +35,13 @@ func ApplyLast[R any](ctx context.Context, w *Writes, op record.Op, respond func
 }
 
 // deferrer returns nil if the call has to wait for an operation itself: it is a single call, its namespace is in the store of
-// a group, or its transaction may need the steps of proposeShared.
+// a group, or its transaction may need the steps of proposeShared. Otherwise it binds the request ID.
 func (w *Writes) deferrer(ctx context.Context, op *record.Op) Deferrer {
 	d := CallFrom(ctx).Defer
 	if d == nil || d.Proposes(w) && (op.Txn == nil || op.Txn.Shard == record.ShardData) {
+		if d != nil {
+			w.bind(ctx, op)
+		}
 		return d
 	}
 	d.Detach()

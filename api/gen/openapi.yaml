@@ -838,7 +838,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -2254,7 +2254,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -2837,7 +2837,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -3665,7 +3665,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -4206,7 +4206,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -4614,7 +4614,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -5180,7 +5180,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -5375,7 +5375,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -5669,7 +5669,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -5786,7 +5786,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -6128,7 +6128,7 @@ paths:
                   in: query
                   description: |-
                     An idempotency key. Repeating a write with an ID that was already applied returns the original
-                     result.
+                     result. A different request with that ID fails with `conflict`.
                      Limit: at most 64 bytes.
                   schema:
                     type: string
@@ -9364,6 +9364,9 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/KeyValue'
+                truncated:
+                    type: boolean
+                    description: True if `previous` lacks keys, because they grew too large for a response while the request ran.
         DeleteNamespaceResponse:
             type: object
             properties:
@@ -13319,6 +13322,11 @@ components:
                     items:
                         $ref: '#/components/schemas/KeyResult'
                     description: For a nested transaction, the results of its operations.
+                truncated:
+                    type: boolean
+                    description: |-
+                        True if `kvs` lacks keys, because they grew too large for a response while the transaction ran. Its
+                         writes have been applied. List the keys at the revision of the response, or at the one before.
             description: KeyResult is the result of one operation.
         KeyService:
             type: object
@@ -16882,6 +16890,9 @@ components:
                     format: bytes
                 options:
                     $ref: '#/components/schemas/WriteOptions'
+                force:
+                    type: boolean
+                    description: Rotates the master key although a node is down, and finishes although a home has not confirmed the new key.
         RekeyResponse:
             type: object
             properties:
@@ -21262,7 +21273,7 @@ components:
                     type: string
                     description: |-
                         An idempotency key. Repeating a write with an ID that was already applied returns the original
-                         result.
+                         result. A different request with that ID fails with `conflict`.
                          Limit: at most 64 bytes.
                 seen_revision:
                     type: string

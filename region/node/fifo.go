@@ -150,6 +150,9 @@ const envelope = 96
 // encodedSize is at least the encoded size of an operation.
 func encodedSize(op *record.Op) int {
 	size := envelope + len(op.RequestID)
+	if op.RequestHash.Known() {
+		size += envelope
+	}
 	if t := op.Txn; t != nil {
 		size += envelope + len(t.Writer.Actor) + len(t.Writer.Message) + branchesSize(t)
 	}

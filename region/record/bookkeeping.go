@@ -152,7 +152,11 @@ type Request struct {
 	Order    uint64
 	Revision uint64 // revision in the client's answer
 	Outcome  byte
+	Hash     RequestHash
 }
+
+// hashedRequestFormat is the format of the row of a request ID with a hash.
+const hashedRequestFormat = 2
 
 // RequestHead is the state of a tenant's table of request ids.
 type RequestHead struct {
@@ -192,12 +196,21 @@ func AppendRequestAgeKey(dst []byte, tenant uint32, order uint64) []byte {
 
 // AppendRequest appends the value of a request id.
 func AppendRequest(dst []byte, r *Request) []byte {
-	dst = binary.AppendUvarint(append(dst, rowFormat), r.Order)
-	return append(binary.AppendUvarint(dst, r.Revision), r.Outcome)
+	if r.Hash.Known() {
+		dst = appendRequestHash(append(dst, hashedRequestFormat), r.Hash)
+	} else {
+		dst = append(dst, rowFormat)
+	}
+	return append(binary.AppendUvarint(binary.AppendUvarint(dst, r.Order), r.Revision), r.Outcome)
 }
 
 // DecodeRequest reads the value of a request id.
 func DecodeRequest(b []byte) (r Request, err error) {
+	if len(b) > 0 && b[0] == hashedRequestFormat {
+		c := cursor{b: b[1:]}
+		r = Request{Hash: c.requestHash(), Order: c.uint64(), Revision: c.uint64(), Outcome: c.uint8()}
+		return r, c.endOf("request id", len(b))
+	}
 	c, err := rowCursor(b, "request id")
 	if err != nil {
 		return Request{}, err

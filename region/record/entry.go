@@ -35,6 +35,8 @@ const (
 	checksumSize  = 4
 	// opHeadSize is the type and the length of an operation.
 	opHeadSize = 1 + 4
+	// opHashed is added to the type of an operation that has a request hash.
+	opHashed = 0x80
 	// maxDecodeBytes bounds an entry in bytes. No version proposes entries of this size; imports may reach 4 MiB.
 	maxDecodeBytes = 8 << 20
 )
@@ -70,16 +72,19 @@ func AppendEntry(dst []byte, e *Entry) ([]byte, error) {
 	return binary.LittleEndian.AppendUint32(out, Checksum(out[start:])), nil
 }
 
-// appendOp appends type, length of the rest, tenant, request id, seen revision and body.
+// appendOp appends type, length of the rest, tenant, request id, seen revision, request hash if it is known, and body.
 func appendOp(dst []byte, op *Op) ([]byte, error) {
 	if len(op.RequestID) > MaxRequestID {
 		return dst, fault.Field("request_id", "has %d bytes; the limit is %d", len(op.RequestID), MaxRequestID)
 	}
 	head := len(dst)
-	dst = append(dst, byte(op.Type), 0, 0, 0, 0)
+	dst = append(dst, byte(op.Type)|flag(op.RequestHash.Known(), opHashed), 0, 0, 0, 0)
 	dst = binary.AppendUvarint(dst, uint64(op.Tenant))
 	dst = appendString(dst, op.RequestID)
 	dst = binary.AppendUvarint(dst, op.Seen)
+	if op.RequestHash.Known() {
+		dst = appendRequestHash(dst, op.RequestHash)
+	}
 	dst, err := appendOpBody(dst, op)
 	if err != nil {
 		return dst[:head], err

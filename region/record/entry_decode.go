@@ -36,7 +36,8 @@ type opDecoder struct {
 
 // op decodes one operation. Only an unknown type returns an error; other invalid bytes set c.bad.
 func (d *opDecoder) op(c *cursor, op *Op) error {
-	op.Type = OpType(c.uint8())
+	first := c.uint8()
+	op.Type = OpType(first &^ opHashed)
 	var size uint32
 	if b := c.take(4); b != nil {
 		size = binary.LittleEndian.Uint32(b)
@@ -48,6 +49,9 @@ func (d *opDecoder) op(c *cursor, op *Op) error {
 	op.Tenant = body.uint32()
 	op.RequestID = body.string()
 	op.Seen = body.uint64()
+	if first&opHashed != 0 {
+		op.RequestHash = body.requestHash()
+	}
 	if err := d.body(&body, op); err != nil {
 		return err
 	}

@@ -318,7 +318,7 @@ func (op *Op) FeedBytes() int {
 	case op.Withdraw != nil:
 		size = overhead + len(op.Withdraw.Document)
 	case op.Recall != nil:
-		size = overhead + len(op.Recall.Requests)*(MaxRequestID+2*binary.MaxVarintLen64)
+		size = overhead + len(op.Recall.Requests)*(MaxRequestID+maxRequestHashSize+2*binary.MaxVarintLen64)
 	case op.SetFence != nil:
 		size = overhead + len(op.SetFence.Proof) + len(op.SetFence.Reason)
 	}

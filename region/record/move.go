@@ -36,12 +36,19 @@ type AppliedRequest struct {
 	Revision uint64
 	// Succeeded is set if its comparisons held.
 	Succeeded bool
+	Hash      RequestHash
 }
+
+// recalledHash is added to the flag Succeeded of a recalled request that is followed by its hash.
+const recalledHash = 2
 
 func appendRecall(dst []byte, b *Recall) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(b.Requests)))
 	for _, r := range b.Requests {
-		dst = append(binary.AppendUvarint(appendString(dst, r.ID), r.Revision), flag(r.Succeeded, 1))
+		dst = append(binary.AppendUvarint(appendString(dst, r.ID), r.Revision), flag(r.Succeeded, 1)|flag(r.Hash.Known(), recalledHash))
+		if r.Hash.Known() {
+			dst = appendRequestHash(dst, r.Hash)
+		}
 	}
 	return dst
 }
@@ -49,7 +56,12 @@ func appendRecall(dst []byte, b *Recall) []byte {
 func (c *cursor) recallOp() *Recall {
 	b := &Recall{}
 	for range c.count(3) {
-		b.Requests = append(b.Requests, AppliedRequest{ID: c.string(), Revision: c.uint64(), Succeeded: c.uint8() != 0})
+		r := AppliedRequest{ID: c.string(), Revision: c.uint64()}
+		flags := c.uint8()
+		if r.Succeeded = flags&^recalledHash != 0; flags&recalledHash != 0 {
+			r.Hash = c.requestHash()
+		}
+		b.Requests = append(b.Requests, r)
 	}
 	return b
 }
@@ -58,8 +70,11 @@ func (c *cursor) recallOp() *Recall {
 const extensionRequest = 1
 
 // SetRequest stores the request ID of the record's transaction in its extension.
-func (r *FeedRecord) SetRequest(id string, succeeded bool) {
+func (r *FeedRecord) SetRequest(id string, hash RequestHash, succeeded bool) {
 	r.Extension = appendString([]byte{extensionRequest, flag(succeeded, 1)}, id)
+	if hash.Known() {
+		r.Extension = appendRequestHash(r.Extension, hash)
+	}
 }
 
 // Request returns what SetRequest has stored, if anything.
@@ -69,5 +84,9 @@ func (r *FeedRecord) Request() (AppliedRequest, bool) {
 		return AppliedRequest{}, false
 	}
 	request := AppliedRequest{Revision: r.Revision, Succeeded: c.uint8() != 0, ID: c.string()}
+	rest := c // what follows the ID is optional, and does not invalidate it
+	if hash := rest.requestHash(); !rest.bad {
+		request.Hash = hash
+	}
 	return request, !c.bad && request.ID != "" && len(request.ID) <= MaxRequestID
 }

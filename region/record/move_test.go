@@ -29,7 +29,7 @@ func TestMoves_RoundTrip(t *testing.T) {
 			t.Fatalf("%+v became %+v: %v", ns, got, err)
 		}
 		change := FeedRecord{Revision: request.Revision}
-		change.SetRequest(request.ID, request.Succeeded)
+		change.SetRequest(request.ID, request.Hash, request.Succeeded)
 		if got, ok := change.Request(); !ok || got != request {
 			t.Fatalf("%+v became %+v", request, got)
 		}
@@ -42,13 +42,13 @@ func TestMoves_RoundTrip(t *testing.T) {
 
 func TestMoves_Formats(t *testing.T) {
 	var change FeedRecord
-	change.SetRequest("a", true)
+	change.SetRequest("a", RequestHash{}, true)
 	zero := strings.Repeat("00", 16)
 	for want, got := range map[string][]byte{
 		"0161" + "0162":                  appendBackfill(nil, &Backfill{Hide: [][]byte{{'a'}, {'b'}}})[len(appendBackfill(nil, &Backfill{})):],
 		"1505" + "00000002" + "00000003": AppendDeferredPrefix(nil, 2, 3),
 		"01010161":                       change.Extension,
-		"0101610501":                     appendRecall(nil, &Recall{Requests: []AppliedRequest{{"a", 5, true}}}),
+		"0101610501":                     appendRecall(nil, &Recall{Requests: []AppliedRequest{{"a", 5, true, RequestHash{}}}}),
 		zero + "0309":                    appendPlace(nil, &Place{State: PlacementTracked | PlacementHeld, Revision: 9})[len(appendPlace(nil, &Place{})):],
 		"03" + zero + "00010002030105":   AppendFederated(nil, &FederatedNamespace{Placements: []Placement{{"", 2, 3, 1, PlacementTracked | PlacementHandedOver}}}),
 	} {

@@ -67,6 +67,8 @@ type Op struct {
 	Tenant uint32
 	// RequestID makes the operation exactly-once; empty if the client sent none. At most 64 bytes.
 	RequestID string
+	// RequestHash describes the request that RequestID belongs to.
+	RequestHash RequestHash
 	// Seen is the highest data revision the client had seen when it first sent RequestID.
 	Seen uint64
 
@@ -324,6 +326,8 @@ const (
 	StatusHeld Status = 17
 	// StatusSurvives is a change that a held namespace does not support.
 	StatusSurvives Status = 18
+	// StatusReused is an operation whose request ID belongs to a different request.
+	StatusReused Status = 19
 )
 
 // Result is the result of one operation.

@@ -13,6 +13,13 @@ const LevelRaise = 5
 
 // Level returns the lowest feature level that a replica needs to apply the operation.
 func (op *Op) Level() uint32 {
+	if op.HasRequestHashes() {
+		return max(op.bodyLevel(), LevelSafeDefaults)
+	}
+	return op.bodyLevel()
+}
+
+func (op *Op) bodyLevel() uint32 {
 	switch t := op.Type; {
 	case t == OpRestored:
 		return LevelSafeDefaults

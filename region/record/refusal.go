@@ -29,6 +29,7 @@ var refusals = [...]struct {
 	StatusLocked:             {fault.Conflict, "the key or the lease belongs to a session"},
 	StatusHeld:               {fault.Unavailable, "the data of the namespace is moving to another store"},
 	StatusSurvives:           {fault.Invalid, "the namespace survives the loss of its region, and does not support the change"},
+	StatusReused:             {fault.Conflict, "the request ID was already used for a different request"},
 }
 
 // Fault converts the result of an operation to an error; nil for OK.
@@ -51,6 +52,9 @@ func (r *Result) Fault(op *Op) error {
 	e := fault.New(kind, "%s", text).WithRevision(r.Revision)
 	if r.Status == StatusHeld {
 		e.Err = ErrHeld
+	}
+	if r.Status == StatusReused {
+		e.Hint = "nothing was changed; use a new request ID for each write"
 	}
 	if r.Status == StatusNotHome && r.Home == [16]byte{} && !r.Duplicate {
 		e.RetryAfter = MoveRetryNanos

@@ -10,7 +10,9 @@ type Transaction struct {
 	// Home and HomePosition are the origin of an imported transaction; zero for local ones.
 	Home         [16]byte
 	HomePosition Position
-	Changes      []Change
+	// Proposer is the replica that proposed a transaction with an actor. It is 0 below LevelSafeDefaults.
+	Proposer uint64
+	Changes  []Change
 }
 
 // Change is one change of a transaction.
@@ -23,18 +25,19 @@ type Change struct {
 
 // Flags of a transaction row: which optional parts follow.
 const (
-	transactionTrace   = 1 << 0
-	transactionRequest = 1 << 1
-	transactionHome    = 1 << 2
-	transactionKnown   = 1<<3 - 1
+	transactionTrace    = 1 << 0
+	transactionRequest  = 1 << 1
+	transactionHome     = 1 << 2
+	transactionProposer = 1 << 3
+	transactionKnown    = 1<<4 - 1
 )
 
-// AppendTransaction appends the value of a transaction row: format, flags, writer; trace, request id and home if
-// flagged; then the changes.
+// AppendTransaction appends the value of a transaction row: format, flags, writer; trace, request id, home and
+// proposer if flagged; then the changes.
 func AppendTransaction(dst []byte, t *Transaction) []byte {
 	traced, imported := t.Trace != Trace{}, t.Home != [16]byte{}
 	dst = append(dst, transactionFormat, flag(traced, transactionTrace)|
-		flag(t.RequestID != "", transactionRequest)|flag(imported, transactionHome))
+		flag(t.RequestID != "", transactionRequest)|flag(imported, transactionHome)|flag(t.Proposer != 0, transactionProposer))
 	dst = appendWriter(dst, &t.Writer)
 	if traced {
 		dst = appendTrace(dst, &t.Trace)
@@ -46,6 +49,9 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 		dst = append(dst, t.Home[:]...)
 		dst = binary.AppendUvarint(dst, uint64(t.HomePosition.Shard))
 		dst = binary.AppendUvarint(dst, t.HomePosition.Revision)
+	}
+	if t.Proposer != 0 {
+		dst = binary.AppendUvarint(dst, t.Proposer)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(t.Changes)))
 	for i := range t.Changes {
@@ -73,6 +79,9 @@ func DecodeTransaction(b []byte) (t Transaction, err error) {
 	if flags&transactionHome != 0 {
 		t.Home = c.id()
 		t.HomePosition = Position{Shard: c.uint32(), Revision: c.uint64()}
+	}
+	if flags&transactionProposer != 0 {
+		t.Proposer = c.uint64()
 	}
 	if n := c.count(1 + keyHeaderSize + terminatorSize + 1); n > 0 {
 		t.Changes = make([]Change, n)

@@ -98,8 +98,9 @@ type machine struct {
 	tallies  []tally
 	requests []requestTable
 	plan     plan
-	meter    Meter // reads kv on behalf of the current transaction
-	answered int   // bytes of records returned by the operations so far
+	hash     record.RequestHash // of the current operation
+	meter    Meter              // reads kv on behalf of the current transaction
+	answered int                // bytes of records returned by the operations so far
 
 	// Buffers that each operation reuses. Those in scratch are reused by later entries too.
 	scratch            *Scratch
@@ -185,6 +186,7 @@ func (m *machine) runOp(op *record.Op, r *record.Result) error {
 		refuse(r, record.StatusInvalid, "an operation of type %d goes alone into a log entry", op.Type)
 		return nil
 	}
+	m.hash = op.RequestHash
 	if op.RequestID != "" {
 		if settled, err := m.recallRequest(op, r); err != nil || settled {
 			return err

@@ -36,6 +36,7 @@ func (m *machine) writePlan() error {
 	m.key = record.AppendTransactionKey(m.key[:0], p.shard, p.revision)
 	m.row = record.AppendTransaction(m.row[:0], &record.Transaction{
 		Writer: p.writer, Trace: p.trace, RequestID: p.request, Changes: m.changes, Home: p.home, HomePosition: p.homeAt,
+		Proposer: m.proposerOfPlan(),
 	})
 	if err := m.kv.Set(m.key, m.row); err != nil {
 		return err
@@ -52,6 +53,14 @@ func (m *machine) writePlan() error {
 		Writer:   p.writer, Trace: p.trace, RequestID: p.request, Events: events,
 	})
 	return nil
+}
+
+// proposerOfPlan returns the replica whose audit log should have an entry for the planned changes, or 0.
+func (m *machine) proposerOfPlan() uint64 {
+	if m.head.Level < record.LevelSafeDefaults || m.plan.writer.Actor == "" || m.plan.home != [16]byte{} {
+		return 0
+	}
+	return m.entry.Replica
 }
 
 // takeEvents allocates n events from the slab.

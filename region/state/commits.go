@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -104,4 +105,24 @@ func ActorOf(r Reader, shard uint32, revision uint64) (string, error) {
 	}
 	t, err := record.DecodeTransaction(b)
 	return t.Writer.Actor, err
+}
+
+// EachProposed calls fn with the retained transactions of a shard that a replica has proposed, newest first, until it returns false.
+func EachProposed(r Reader, shard uint32, replica uint64, fn func(revision uint64, t *record.Transaction) bool) (err error) {
+	it, err := r.Scan(record.AppendTransactionKey(nil, shard, 0), record.AppendTransactionKey(nil, shard+1, 0), true)
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, it.Close()) }()
+	for it.Next() {
+		_, revision, err := record.DecodeTransactionKey(it.Key())
+		if err != nil {
+			return err
+		}
+		t, err := record.DecodeTransaction(it.Value())
+		if err != nil || t.Proposer == replica && !fn(revision, &t) {
+			return err
+		}
+	}
+	return nil
 }

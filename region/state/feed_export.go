@@ -44,7 +44,7 @@ func (m *machine) exportPlan() error {
 	}
 	rec := record.FeedRecord{Revision: m.plan.revision, Writer: m.plan.writer, Trace: m.plan.trace}
 	if m.plan.request != "" && m.head.Level >= record.LevelMoves && slices.ContainsFunc(exports, func(e export) bool { return !e.key.Regional }) {
-		rec.SetRequest(m.plan.request, m.plan.holds)
+		rec.SetRequest(m.plan.request, m.hash, m.plan.holds)
 	}
 	for i := range f.channels {
 		if err := m.exportTo(&f.channels[i], exports, rec); err != nil {

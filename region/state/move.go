@@ -160,7 +160,8 @@ func (m moves) recall(op *record.Op, r *record.Result) error {
 	for _, applied := range op.Recall.Requests {
 		_, known, err := m.request(op.Tenant, applied.ID)
 		if err == nil && !known {
-			err = m.rememberRequest(&record.Op{Tenant: op.Tenant, RequestID: applied.ID}, &record.Result{Revision: applied.Revision},
+			first := &record.Op{Tenant: op.Tenant, RequestID: applied.ID, RequestHash: applied.Hash}
+			err = m.rememberRequest(first, &record.Result{Revision: applied.Revision},
 				record.Outcome(record.StatusOK, true, applied.Succeeded), m.head.Positions.Data+1)
 		}
 		if err != nil {

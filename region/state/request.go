@@ -51,7 +51,16 @@ func (m *machine) flushRequests() error {
 
 func (m *machine) request(tenant uint32, id string) (record.Request, bool, error) {
 	m.key = record.AppendRequestKey(m.key[:0], tenant, id)
-	b, found, err := m.kv.Get(m.key)
+	return readRequest(m.kv, m.key)
+}
+
+// ReadRequest returns what a tenant remembers about a request ID.
+func ReadRequest(r Reader, tenant uint32, id string) (record.Request, bool, error) {
+	return readRequest(r, record.AppendRequestKey(nil, tenant, id))
+}
+
+func readRequest(rows Reader, key []byte) (record.Request, bool, error) {
+	b, found, err := rows.Get(key)
 	if err != nil || !found {
 		return record.Request{}, false, err
 	}
@@ -61,7 +70,7 @@ func (m *machine) request(tenant uint32, id string) (record.Request, bool, error
 
 // recallRequest returns the earlier result, and true, for an operation whose request id is known. It refuses, and
 // returns true, if the client first sent the id before the horizon: the operation may have run and been forgotten, so
-// it never runs again.
+// it never runs again. It also refuses an id that belongs to a different request.
 func (m *machine) recallRequest(op *record.Op, r *record.Result) (bool, error) {
 	if len(op.RequestID) > record.MaxRequestID {
 		refuse(r, record.StatusInvalid, "a request id has %d bytes; the limit is %d", len(op.RequestID), record.MaxRequestID)
@@ -70,6 +79,10 @@ func (m *machine) recallRequest(op *record.Op, r *record.Result) (bool, error) {
 	known, found, err := m.request(op.Tenant, op.RequestID)
 	if err != nil {
 		return false, err
+	}
+	if found && known.Hash.Contradicts(op.RequestHash) {
+		refuse(r, record.StatusReused, "the request ID was already used for a different request, at revision %d", known.Revision)
+		return true, nil
 	}
 	if found {
 		status, moved, succeeded := record.SplitOutcome(known.Outcome)
@@ -91,7 +104,8 @@ func (m *machine) recallRequest(op *record.Op, r *record.Result) (bool, error) {
 // rememberRequest stores the outcome of an operation with a request id. unseen is the first data revision that no
 // client can have seen when it first sent the id.
 func (m *machine) rememberRequest(op *record.Op, r *record.Result, outcome byte, unseen uint64) error {
-	if op.RequestID == "" || r.Duplicate || len(op.RequestID) > record.MaxRequestID || mayRunAgain(r, outcome) {
+	if op.RequestID == "" || r.Duplicate || r.Status == record.StatusReused || len(op.RequestID) > record.MaxRequestID ||
+		mayRunAgain(r, outcome) {
 		return nil
 	}
 	if m.head.Level >= record.LevelRecovery && isTemporary(r.Status) {
@@ -105,7 +119,7 @@ func (m *machine) rememberRequest(op *record.Op, r *record.Result, outcome byte,
 		return err
 	}
 	m.key = record.AppendRequestKey(m.key[:0], op.Tenant, op.RequestID)
-	m.row = record.AppendRequest(m.row[:0], &record.Request{Order: t.head.Next, Revision: r.Revision, Outcome: outcome})
+	m.row = record.AppendRequest(m.row[:0], &record.Request{Order: t.head.Next, Revision: r.Revision, Outcome: outcome, Hash: op.RequestHash})
 	if err := m.kv.Set(m.key, m.row); err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func (a *Authority) swap(ctx context.Context, revision uint64, ca *pb.StoredMesh
 	if err != nil {
 		return false, fault.Wrap(fault.Internal, err, "cannot encode the workload CA")
 	}
-	op := record.Op{Type: record.OpTxn, RequestID: w.requestID, Seen: w.seen, Txn: &record.Txn{
+	op := record.Op{Type: record.OpTxn, RequestID: w.requestID, RequestHash: w.hash, Seen: w.seen, Txn: &record.Txn{
 		Shard: record.ShardSystem, Writer: w.Writer,
 		Compare: []record.Compare{{Key: recordKey, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: revision}},
 		Then:    []record.TxnOp{{Type: record.TxnPut, Key: recordKey, Value: value}},

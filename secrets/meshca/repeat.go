@@ -8,20 +8,26 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry"
 )
 
 // write is the author of a change. The region applies at most one change for each request ID.
 type write struct {
 	record.Writer
 	requestID string
+	hash      record.RequestHash
 	seen      uint64
 }
 
 func writeOf(req *pb.RotateMeshCARequest, w record.Writer) write {
-	if req.GetCsr() { // repeating it returns a request for the same key
+	if req.GetCsr() || req.GetOptions().GetRequestId() == "" { // repeating a CSR returns a request for the same key
 		return write{Writer: w}
 	}
-	return write{w, req.GetOptions().GetRequestId(), cmp.Or(req.GetOptions().GetSeenRevision(), math.MaxUint64)}
+	hash := registry.DigestRequest(req).Hash(nil) // the certificate determines the private key
+	if req.GetForce() {                           // here it selects another change
+		hash.Content++
+	}
+	return write{w, req.GetOptions().GetRequestId(), hash, cmp.Or(req.GetOptions().GetSeenRevision(), math.MaxUint64)}
 }
 
 // repeatedError means that the request ID of a change was applied at a revision.

@@ -1096,13 +1096,13 @@ var File_supercluster_v1_certificate_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_certificate_proto_rawDesc = "" +
 	"\n" +
-	"!supercluster/v1/certificate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\xe2\x04\n" +
+	"!supercluster/v1/certificate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\xe5\x04\n" +
 	"\x0eTLSCertificate\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
 	"\x04name\x18\x03 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12\x1f\n" +
-	"\x05chain\x18\x05 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x05chain\x12\x1b\n" +
-	"\x03key\x18\x06 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x01R\x03key\x12\x14\n" +
+	"\x05chain\x18\x05 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x05chain\x12\x1e\n" +
+	"\x03key\x18\x06 \x01(\tB\f\xbaH\x06r\x04(\x80\x80\x01\x80\x01\x01R\x03key\x12\x14\n" +
 	"\x05names\x18\a \x03(\tR\x05names\x124\n" +
 	"\aexpires\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x122\n" +
 	"\x06sealed\x18\t \x01(\v2\x1a.supercluster.v1.SealedKeyR\x06sealed\x12\x18\n" +
@@ -1126,24 +1126,24 @@ const file_supercluster_v1_certificate_proto_rawDesc = "" +
 	"\x02ca\x18\x05 \x01(\tR\x02ca\x12O\n" +
 	"\x10external_account\x18\x06 \x01(\v2$.supercluster.v1.ACMEExternalAccountR\x0fexternalAccount\x12*\n" +
 	"\x03dns\x18\a \x01(\v2\x18.supercluster.v1.ACMEDNSR\x03dns\x12\x18\n" +
-	"\areissue\x18\b \x01(\tR\areissue\"D\n" +
+	"\areissue\x18\b \x01(\tR\areissue\"I\n" +
 	"\x13ACMEExternalAccount\x12\x15\n" +
-	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\tR\x06secret\"\xdd\x01\n" +
+	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x1b\n" +
+	"\x06secret\x18\x02 \x01(\tB\x03\x80\x01\x01R\x06secret\"\xdd\x01\n" +
 	"\aACMEDNS\x12<\n" +
 	"\arfc2136\x18\x01 \x01(\v2\".supercluster.v1.ACMEDynamicUpdateR\arfc2136\x126\n" +
 	"\awebhook\x18\x02 \x01(\v2\x1c.supercluster.v1.ACMEWebhookR\awebhook\x12F\n" +
 	"\x11propagation_delay\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x10propagationDelay\x12\x14\n" +
-	"\x05alias\x18\x04 \x01(\tR\x05alias\"\x90\x01\n" +
+	"\x05alias\x18\x04 \x01(\tR\x05alias\"\x95\x01\n" +
 	"\x11ACMEDynamicUpdate\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x19\n" +
 	"\bkey_name\x18\x03 \x01(\tR\akeyName\x12\x1c\n" +
-	"\talgorithm\x18\x04 \x01(\tR\talgorithm\x12\x16\n" +
-	"\x06secret\x18\x05 \x01(\tR\x06secret\"G\n" +
+	"\talgorithm\x18\x04 \x01(\tR\talgorithm\x12\x1b\n" +
+	"\x06secret\x18\x05 \x01(\tB\x03\x80\x01\x01R\x06secret\"L\n" +
 	"\vACMEWebhook\x12\x10\n" +
-	"\x03url\x18\x01 \x01(\tR\x03url\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x0e\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x1b\n" +
+	"\x06secret\x18\x02 \x01(\tB\x03\x80\x01\x01R\x06secret\x12\x0e\n" +
 	"\x02ca\x18\x03 \x01(\tR\x02ca\"\xa2\x03\n" +
 	"\n" +
 	"ACMEStatus\x120\n" +

@@ -293,8 +293,10 @@ type RekeyRequest struct {
 	// The `target` of an earlier response. A call with a target never starts another rotation.
 	Target uint64 `protobuf:"varint,3,opt,name=target,proto3" json:"target,omitempty"`
 	// The `cursor` of an earlier response.
-	Cursor        []byte        `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	Options       *WriteOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	Cursor  []byte        `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Options *WriteOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	// Rotates the master key although a node is down, and finishes although a home has not confirmed the new key.
+	Force         bool `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -362,6 +364,13 @@ func (x *RekeyRequest) GetOptions() *WriteOptions {
 		return x.Options
 	}
 	return nil
+}
+
+func (x *RekeyRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 type RekeyResponse struct {
@@ -630,13 +639,14 @@ const file_supercluster_v1_keyring_proto_rawDesc = "" +
 	"\x06sealed\x18\x02 \x01(\bR\x06sealed\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x18\n" +
 	"\awrapper\x18\x04 \x01(\tR\awrapper\x12\x18\n" +
-	"\awarning\x18\x05 \x01(\tR\awarning\"\xba\x01\n" +
+	"\awarning\x18\x05 \x01(\tR\awarning\"\xd0\x01\n" +
 	"\fRekeyRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12\x16\n" +
 	"\x06master\x18\x02 \x01(\bR\x06master\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\x04R\x06target\x12 \n" +
 	"\x06cursor\x18\x04 \x01(\fB\b\xbaH\x05z\x03\x18\x80\x10R\x06cursor\x127\n" +
-	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"\xbb\x01\n" +
+	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x14\n" +
+	"\x05force\x18\x06 \x01(\bR\x05force\"\xbb\x01\n" +
 	"\rRekeyResponse\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x04R\x06target\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\fR\x06cursor\x12\x12\n" +

@@ -942,10 +942,12 @@ func (x *DeleteKeysRequest) GetOptions() *WriteOptions {
 }
 
 type DeleteKeysResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Deleted       uint64                 `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	Previous      []*KeyValue            `protobuf:"bytes,3,rep,name=previous,proto3" json:"previous,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Header   *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Deleted  uint64                 `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Previous []*KeyValue            `protobuf:"bytes,3,rep,name=previous,proto3" json:"previous,omitempty"`
+	// True if `previous` lacks keys, because they grew too large for a response while the request ran.
+	Truncated     bool `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -999,6 +1001,13 @@ func (x *DeleteKeysResponse) GetPrevious() []*KeyValue {
 		return x.Previous
 	}
 	return nil
+}
+
+func (x *DeleteKeysResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
 }
 
 // KeyCompare is a condition on every key of a range. A range without keys counts as one missing key, whose
@@ -1273,7 +1282,10 @@ type KeyResult struct {
 	// For a nested transaction, whether its comparisons were true.
 	Succeeded bool `protobuf:"varint,4,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
 	// For a nested transaction, the results of its operations.
-	Results       []*KeyResult `protobuf:"bytes,5,rep,name=results,proto3" json:"results,omitempty"`
+	Results []*KeyResult `protobuf:"bytes,5,rep,name=results,proto3" json:"results,omitempty"`
+	// True if `kvs` lacks keys, because they grew too large for a response while the transaction ran. Its
+	// writes have been applied. List the keys at the revision of the response, or at the one before.
+	Truncated     bool `protobuf:"varint,6,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1341,6 +1353,13 @@ func (x *KeyResult) GetResults() []*KeyResult {
 		return x.Results
 	}
 	return nil
+}
+
+func (x *KeyResult) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
 }
 
 type TxnKeysRequest struct {
@@ -1976,11 +1995,12 @@ const file_supercluster_v1_kv_proto_rawDesc = "" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12:\n" +
 	"\x06delete\x18\x03 \x01(\v2\x1a.supercluster.v1.KeyDeleteB\x06\xbaH\x03\xc8\x01\x01R\x06delete\x12@\n" +
 	"\acompare\x18\x04 \x03(\v2\x1b.supercluster.v1.KeyCompareB\t\xbaH\x06\x92\x01\x03\x10\x80\x01R\acompare\x127\n" +
-	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"\x9b\x01\n" +
+	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"\xb9\x01\n" +
 	"\x12DeleteKeysResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\x04R\adeleted\x125\n" +
-	"\bprevious\x18\x03 \x03(\v2\x19.supercluster.v1.KeyValueR\bprevious\"\x81\x02\n" +
+	"\bprevious\x18\x03 \x03(\v2\x19.supercluster.v1.KeyValueR\bprevious\x12\x1c\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"\x81\x02\n" +
 	"\n" +
 	"KeyCompare\x127\n" +
 	"\x05range\x18\x01 \x01(\v2\x19.supercluster.v1.KeyRangeB\x06\xbaH\x03\xc8\x01\x01R\x05range\x12C\n" +
@@ -1998,13 +2018,14 @@ const file_supercluster_v1_kv_proto_rawDesc = "" +
 	"\x06KeyTxn\x12@\n" +
 	"\acompare\x18\x01 \x03(\v2\x1b.supercluster.v1.KeyCompareB\t\xbaH\x06\x92\x01\x03\x10\x80\bR\acompare\x125\n" +
 	"\x04then\x18\x02 \x03(\v2\x16.supercluster.v1.KeyOpB\t\xbaH\x06\x92\x01\x03\x10\x80\bR\x04then\x125\n" +
-	"\x04else\x18\x03 \x03(\v2\x16.supercluster.v1.KeyOpB\t\xbaH\x06\x92\x01\x03\x10\x80\bR\x04else\"\xb6\x01\n" +
+	"\x04else\x18\x03 \x03(\v2\x16.supercluster.v1.KeyOpB\t\xbaH\x06\x92\x01\x03\x10\x80\bR\x04else\"\xd4\x01\n" +
 	"\tKeyResult\x12+\n" +
 	"\x03kvs\x18\x01 \x03(\v2\x19.supercluster.v1.KeyValueR\x03kvs\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x1c\n" +
 	"\tsucceeded\x18\x04 \x01(\bR\tsucceeded\x124\n" +
-	"\aresults\x18\x05 \x03(\v2\x1a.supercluster.v1.KeyResultR\aresults\"\xc4\x01\n" +
+	"\aresults\x18\x05 \x03(\v2\x1a.supercluster.v1.KeyResultR\aresults\x12\x1c\n" +
+	"\ttruncated\x18\x06 \x01(\bR\ttruncated\"\xc4\x01\n" +
 	"\x0eTxnKeysRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x121\n" +

@@ -1133,11 +1133,11 @@ const file_supercluster_v1_mesh_ca_proto_rawDesc = "" +
 	"waitingFor\x126\n" +
 	"\bdeadline\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12?\n" +
 	"\rnext_rotation\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\fnextRotation\x12\x1a\n" +
-	"\bwarnings\x18\t \x03(\tR\bwarnings\"\xf4\x01\n" +
+	"\bwarnings\x18\t \x03(\tR\bwarnings\"\xf7\x01\n" +
 	"\x13RotateMeshCARequest\x12\x10\n" +
 	"\x03csr\x18\x01 \x01(\bR\x03csr\x12+\n" +
-	"\vcertificate\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\vcertificate\x12\x1b\n" +
-	"\x03key\x18\x03 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x01R\x03key\x12\x14\n" +
+	"\vcertificate\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\vcertificate\x12\x1e\n" +
+	"\x03key\x18\x03 \x01(\tB\f\xbaH\x06r\x04(\x80\x80\x01\x80\x01\x01R\x03key\x12\x14\n" +
 	"\x05force\x18\x04 \x01(\bR\x05force\x12\x1a\n" +
 	"\bdistrust\x18\x05 \x01(\bR\bdistrust\x12\x16\n" +
 	"\x06cancel\x18\x06 \x01(\bR\x06cancel\x127\n" +

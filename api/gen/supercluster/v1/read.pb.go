@@ -253,7 +253,7 @@ func (x *ReadHeader) GetIncarnation() uint64 {
 type WriteOptions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An idempotency key. Repeating a write with an ID that was already applied returns the original
-	// result.
+	// result. A different request with that ID fails with `conflict`.
 	// Limit: at most 64 bytes.
 	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The highest revision that the client had seen when it first sent this request ID.

@@ -917,16 +917,16 @@ var File_supercluster_v1_webhook_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_webhook_proto_rawDesc = "" +
 	"\n" +
-	"\x1dsupercluster/v1/webhook.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!supercluster/v1/certificate.proto\x1a\x1esupercluster/v1/resource.proto\"\xb4\x04\n" +
+	"\x1dsupercluster/v1/webhook.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!supercluster/v1/certificate.proto\x1a\x1esupercluster/v1/resource.proto\"\xbe\x04\n" +
 	"\aWebhook\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
 	"\x04name\x18\x03 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12\x10\n" +
 	"\x03url\x18\x04 \x01(\tR\x03url\x12\x14\n" +
 	"\x05kinds\x18\x05 \x03(\tR\x05kinds\x12\x16\n" +
-	"\x06prefix\x18\x06 \x01(\tR\x06prefix\x12\x16\n" +
-	"\x06secret\x18\a \x01(\tR\x06secret\x12'\n" +
-	"\x0fprevious_secret\x18\b \x01(\tR\x0epreviousSecret\x123\n" +
+	"\x06prefix\x18\x06 \x01(\tR\x06prefix\x12\x1b\n" +
+	"\x06secret\x18\a \x01(\tB\x03\x80\x01\x01R\x06secret\x12,\n" +
+	"\x0fprevious_secret\x18\b \x01(\tB\x03\x80\x01\x01R\x0epreviousSecret\x123\n" +
 	"\atimeout\x18\t \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x14\n" +
 	"\x05batch\x18\n" +
 	" \x01(\rR\x05batch\x12\x0e\n" +
