@@ -10,6 +10,7 @@
 //   - A signed head covers only entries that are on disk, so a crash never looks like tampering.
 //   - Retention signs the new start of the log before it deletes a file.
 //   - A node never signs over damage: it leaves a gap in the chain or records the damage as an entry.
+//   - After a crash, every recent write of the node has an entry, which may be rebuilt from the store.
 //   - An entry that was accepted stays in memory until it is written.
 //
 // The methods of Log are safe for concurrent use.

@@ -51,6 +51,7 @@ const (
 const (
 	methodDropped   = "AuditLog/Dropped"
 	methodRecovered = "AuditLog/Recovered"
+	methodRebuilt   = "AuditLog/Rebuilt"
 	methodDamaged   = "AuditLog/Damaged"
 )
 

@@ -21,6 +21,8 @@ type Config struct {
 	Dir string
 	// RegionName and Node identify the log.
 	RegionName, Node string
+	// Proposed, which may be nil, lists the writes that this node has committed since a time, for the entries that a crash has lost.
+	Proposed func(since time.Time) ([]Write, error)
 	// Region anchors the head. It is nil for a log that stands alone.
 	Region Region
 
@@ -64,6 +66,8 @@ type Log struct {
 	clock, newest int64
 	// nextSync is the calls that wait for a sync to start, or nil.
 	nextSync *syncGroup
+	// nextWrite is closed when the entries in queue have been offered to the file. It is nil unless a call waits for that.
+	nextWrite chan struct{}
 
 	// waiting is the size of the entries that are not in a file.
 	waiting atomic.Int64
@@ -74,8 +78,8 @@ type Log struct {
 	syncFailures atomic.Uint64
 	syncFile     func(*os.File) error
 
-	wake, syncWanted chan struct{}
-	requests         chan func()
+	wake, writeWanted, syncWanted chan struct{}
+	requests                      chan func()
 	// scans limits concurrent queries. pinned is held while files must not be deleted.
 	scans, pinned  chan struct{}
 	ready, stopped chan struct{}
@@ -91,7 +95,7 @@ func New(cfg Config) (*Log, error) {
 	}
 	l := &Log{
 		cfg: cfg, wake: make(chan struct{}, 1), requests: make(chan func()),
-		syncWanted: make(chan struct{}, 1), syncFile: (*os.File).Sync,
+		writeWanted: make(chan struct{}, 1), syncWanted: make(chan struct{}, 1), syncFile: (*os.File).Sync,
 		scans: make(chan struct{}, 2), pinned: make(chan struct{}, 1),
 		ready: make(chan struct{}), stopped: make(chan struct{}),
 	}

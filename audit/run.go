@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// batchPause is the least time between writes, during which entries accumulate.
+	// batchPause is the least time between writes that no call waits for, during which entries accumulate.
 	batchPause = 2 * time.Millisecond
 	// signEvery is how often new entries are synced and signed, and a failed disk is tried again.
 	signEvery = time.Second
@@ -71,6 +71,8 @@ func (l *Log) runWriter(ctx context.Context) {
 			return
 		case request := <-l.requests:
 			request()
+		case <-l.writeWanted:
+			l.writer.flush()
 		case <-pause.C:
 			wake = l.wake
 		case <-wake:

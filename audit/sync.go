@@ -43,6 +43,32 @@ func (l *Log) RecordSync(ctx context.Context, e *Entry) error {
 	return l.unwritable()
 }
 
+// Flush waits until the entries that were recorded so far are in the file, where they outlast a crash of the process. Concurrent
+// calls share a write. It has no result, because the call that it delays has already taken effect: if the disk fails, the entries
+// wait in memory, and Admit limits their number.
+func (l *Log) Flush() {
+	if l.waiting.Load() == 0 || l.failure.Load() != nil {
+		return
+	}
+	l.mu.Lock()
+	if l.nextWrite == nil {
+		l.nextWrite = make(chan struct{})
+		lifecycle.Wake(l.writeWanted)
+	}
+	written := l.nextWrite
+	l.mu.Unlock()
+	timeout := time.NewTimer(slowDiskWait)
+	defer timeout.Stop()
+	select {
+	case <-written:
+	case <-l.stopped:
+	case <-timeout.C:
+		l.setFailure(errDiskHangs) // later calls do not wait until a write has succeeded
+	}
+}
+
+var errDiskHangs = errors.New("the disk does not respond")
+
 // joinSync returns the group of the next sync that starts.
 func (l *Log) joinSync() *syncGroup {
 	l.mu.Lock()

@@ -76,3 +76,16 @@ func TestRecordSync_FailsIfTheSyncFails(t *testing.T) {
 		})
 	}
 }
+
+func TestFlush_AppendsTheEntries(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n := newNode(t, newFakeRegion(t), "n1")
+		defer n.stop()
+		for i := 1; i <= 3; i++ { // no time passes, so the writer pauses after the first
+			name := n.record(i, i)[0]
+			if n.Flush(); !strings.Contains(string(n.contents()), name) {
+				t.Errorf("%s is not in the file", name)
+			}
+		}
+	})
+}

@@ -44,7 +44,9 @@ const keptBuffer = 1 << 20
 
 // flush chains the queued entries and writes as many lines as the disk accepts.
 func (w *writer) flush() progress {
-	w.chainQueue()
+	if written := w.chainQueue(); written != nil {
+		defer close(written)
+	}
 	if w.file != nil && (!w.fileIntact() || time.Since(w.created) >= w.log.cfg.FileAge) {
 		w.closeFile()
 	}
@@ -71,11 +73,12 @@ func reuse(buffer, rest []byte) []byte {
 	return append(buffer[:0], rest...)
 }
 
-func (w *writer) chainQueue() {
+// chainQueue moves the queued entries to unwritten, and returns the channel of the calls that wait for them, or nil.
+func (w *writer) chainQueue() (written chan struct{}) {
 	l := w.log
 	l.mu.Lock()
 	queue := l.queue
-	l.queue = w.spare
+	l.queue, written, l.nextWrite = w.spare, l.nextWrite, nil
 	l.mu.Unlock()
 	before := len(w.unwritten)
 	for rest := queue; len(rest) > 0; {
@@ -86,6 +89,7 @@ func (w *writer) chainQueue() {
 	}
 	l.waiting.Add(int64(len(w.unwritten) - before - len(queue)))
 	w.spare = reuse(queue, nil)
+	return written
 }
 
 // write appends the lines that fit into the current file, and returns their size.

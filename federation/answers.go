@@ -117,6 +117,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.peers.AnswerAddresses(ctx, peer, payload)
 	case rpc.SecretCopy:
 		return f.answerSecretCopy(peer, payload)
+	case rpc.SecretsKey:
+		return f.answerSecretsKey(peer, payload), nil
 	case rpc.SecretHandover:
 		return f.adopter.AnswerSecrets(ctx, peer, payload, f.linkedTenant)
 	case rpc.AccessHandover:

@@ -2,7 +2,6 @@ package federation
 
 import (
 	"context"
-	"iter"
 	"log/slog"
 	"net"
 	"sync/atomic"
@@ -74,8 +73,8 @@ type Config struct {
 	// Operator reports whether the caller, an operator in its own region, is one here. This region follows the adoptions of such callers; if it is nil,
 	// those of nobody.
 	Operator func(c *ForwardedCall) bool
-	// Proxies lists the proxies that are connected to this region. It may be nil.
-	Proxies func(context.Context) iter.Seq[*pb.Proxy]
+	// Proxies visits the proxies that are connected to this region, and returns the servers that did not list theirs. It may be nil.
+	Proxies func(ctx context.Context, visit func(*pb.Proxy)) (silent []string)
 	// Problems returns the problems of the parts that build on federation. It may be nil.
 	Problems func() []*pb.FederationProblem
 	// Readiness reports to a peer what the loss of this region would cost some tenants. It may be nil.

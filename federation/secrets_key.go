@@ -1,9 +1,12 @@
 package federation
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/rpc"
 	"supercluster/region/record"
 )
 
@@ -24,4 +27,25 @@ func (f *Federation) PublishFormerSecretsKeys(ctx context.Context, ids [][]byte)
 		return nil
 	})
 	return err
+}
+
+// keyKnown is the response to rpc.SecretsKey if the key is the current one. Otherwise the response is empty.
+var keyKnown = []byte{1}
+
+// AskSecretsKey asks a peer whether it encrypts secrets for a public key of this region. Only the leader can ask, and only over a
+// direct link.
+func (f *Federation) AskSecretsKey(ctx context.Context, region [16]byte, public []byte) (bool, error) {
+	sum := sha256.Sum256(public)
+	body, err := f.uplinks.Ask(ctx, region, rpc.SecretsKey, sum[:])
+	return bytes.Equal(body, keyKnown), err
+}
+
+// answerSecretsKey answers AskSecretsKey.
+func (f *Federation) answerSecretsKey(from [16]byte, hash []byte) []byte {
+	for r := range f.cfg.View().Regions() {
+		if sum := sha256.Sum256(r.Region.GetSecretsKey()); r.ID == from && bytes.Equal(sum[:], hash) {
+			return keyKnown
+		}
+	}
+	return nil
 }

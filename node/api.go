@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"iter"
 	"net"
 	"os"
 
@@ -56,12 +55,12 @@ func (a *pendingAPI) forwarded(ctx context.Context, c *federation.ForwardedCall)
 	return a.server.Forwarded(ctx, c)
 }
 
-// proxies lists the proxies of all nodes.
-func (a *pendingAPI) proxies(ctx context.Context) iter.Seq[*pb.Proxy] {
+// proxies visits the proxies of all nodes, and returns the nodes that did not list theirs.
+func (a *pendingAPI) proxies(ctx context.Context, visit func(*pb.Proxy)) (silent []string) {
 	if !lifecycle.Await(ctx, a.assembled) {
-		return func(func(*pb.Proxy) bool) {}
+		return []string{"the leader"}
 	}
-	return a.server.AllProxies(ctx)
+	return a.server.EachProxy(ctx, visit)
 }
 
 func (a *pendingAPI) assemble(ctx context.Context, cfg server.Config) (err error) {

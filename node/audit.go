@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"os"
+	"time"
 
 	"supercluster/api/adminsocket"
 	"supercluster/api/core"
@@ -26,7 +27,8 @@ func newAudit(e env) (*audit.Log, feature) {
 		Dir: c.AuditDir(), RegionName: c.Region, Node: c.Node, Region: auditRegion{e.region},
 		FileSize: c.Audit.FileSize, FileAge: c.Audit.FileAge, MaxSize: c.Audit.MaxSize, Retention: c.Audit.Retention,
 		Buffer: c.Audit.Buffer, ExportFile: c.Audit.ExportFile, ExportOTLP: c.Audit.ExportOTLP, Getenv: os.Getenv,
-		Log: e.log("audit"), Meter: e.meter("audit"),
+		Proposed: func(since time.Time) ([]audit.Write, error) { return proposedWrites(e.region, e.live.View(), since) },
+		Log:      e.log("audit"), Meter: e.meter("audit"),
 	})
 	if err != nil {
 		return nil, feature{err: err}
@@ -53,6 +55,7 @@ func auditAdminSocket(api *server.Server, event adminsocket.Event) {
 	if event.Created != "" {
 		e.Names = []string{event.Created}
 	}
+	defer api.Auditor().Flush()
 	api.Auditor().Record(&e)
 	e.Verb, e.Names = string(access.VerbDelete), nil
 	for _, t := range event.Revoked {

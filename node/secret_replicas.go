@@ -6,6 +6,7 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/node/internal/group"
 	"supercluster/node/internal/sharedaccess"
+	"supercluster/region/noderpc"
 	"supercluster/secrets/replica"
 )
 
@@ -36,10 +37,12 @@ func newSecretReplication(e env, keys encryption, peers *federation.Federation) 
 		RegionKey: keys.ring.RegionKey, Publish: peers.PublishSecretsKey, Rejecting: peers.RejectingPeers,
 		FormerKeys: keys.ring.FormerRegionKeys, PublishFormer: peers.PublishFormerSecretsKeys,
 		Age: peers.Silence, AskOutdated: peers.AskCopyOutdated, Operator: peers.TenantOperator,
+		AskKey: peers.AskSecretsKey, Leader: e.region,
 		Level: e.featureLevel, Log: e.log("secret replication"), Meter: e.meter("replica"),
 	})
 	return runner, feature{
 		parts: []lifecycle.Part{{Name: "secret replication", Run: runner.Run}},
+		rpcs:  rpcs{noderpc.SecretHomes: runner.HandleHomes},
 		api:   func(c *server.Config) { c.SecretParts.Replicas = runner },
 		err:   err,
 	}

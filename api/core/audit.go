@@ -12,6 +12,8 @@ import (
 type Auditor interface {
 	// Record adds an entry without waiting for the disk.
 	Record(e *audit.Entry)
+	// Flush waits until the recorded entries are in the file.
+	Flush()
 	// RecordSync adds an entry and waits until it is on disk.
 	RecordSync(ctx context.Context, e *audit.Entry) error
 }
@@ -21,6 +23,9 @@ type NoAudit struct{}
 
 // Record does nothing.
 func (NoAudit) Record(*audit.Entry) {}
+
+// Flush does nothing.
+func (NoAudit) Flush() {}
 
 // RecordSync does nothing.
 func (NoAudit) RecordSync(context.Context, *audit.Entry) error { return nil }

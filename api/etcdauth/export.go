@@ -11,15 +11,20 @@ import (
 )
 
 // Export adds the users and roles of the caller's namespace to a snapshot, and whether authentication is enabled. The
-// users have the hashes of their passwords, so it adds nothing for a caller who lacks a permission of root.
+// users have the hashes of their passwords, so it adds nothing for a caller who lacks a permission of root. While
+// authentication is enabled it denies that caller, whose snapshot would restore as an open etcd.
 func (a *Authenticator) Export(ctx context.Context, file *snapshotfile.File) error {
 	c := core.CallFrom(ctx)
-	if _, lacks := c.Principal.Lacks(rootRules, c.Selected.Tenant, c.Selected.Namespace); lacks {
-		return nil
-	}
 	r, err := a.latest(ctx, c.Selected)
 	if err != nil {
 		return err
+	}
+	if _, lacks := c.Principal.Lacks(rootRules, c.Selected.Tenant, c.Selected.Namespace); lacks {
+		if !r.enabled() {
+			return nil
+		}
+		return fault.New(fault.Denied, "permission denied for %q: a snapshot has the users, so it requires the permissions of root",
+			c.Principal.Name).WithHint("save it as the etcd user root")
 	}
 	for name := range r.names(userPrefix) {
 		u, err := r.user(name)

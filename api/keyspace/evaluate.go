@@ -19,12 +19,14 @@ type evaluation struct {
 	meter state.Meter
 	// before is the revision that the transaction started from. Its changes, if any, have the next one.
 	before uint64
-	// dry skips the writes, for a transaction that has not been applied.
+	// dry simulates the writes, for a transaction that has not been applied.
 	dry bool
 	// applied is set for a transaction that has been applied.
 	applied bool
-	// room is how many bytes the results may still take.
-	room int
+	// limit is how many bytes the results may take, and used how many they do.
+	limit, used int
+	// truncates omits the records that exceed the limit, instead of failing.
+	truncates bool
 
 	changed bool
 	put     []record.Record // the keys that have been written so far, in order
@@ -40,7 +42,7 @@ const changesPerRow = 32
 
 // evaluate begins an evaluation from a revision. It fails once ctx has ended.
 func (s *snapshot) evaluate(ctx context.Context, before uint64) *evaluation {
-	e := &evaluation{snapshot: *s, meter: state.Meter{Reader: s.rows, Interrupt: ctx.Err}, before: before, room: MaxResultBytes}
+	e := &evaluation{snapshot: *s, meter: state.Meter{Reader: s.rows, Interrupt: ctx.Err}, before: before, limit: MaxResultBytes}
 	e.rows = &e.meter
 	return e
 }
@@ -78,9 +80,6 @@ func (e *evaluation) txn(t *Txn) (result Result, err error) {
 			result.Results[i], err = e.txn(op.Txn)
 		case op.Read != nil:
 			result.Results[i], err = e.read(op.Read)
-		case e.dry && op.Put != nil:
-			err = e.checkPut(op.Put)
-		case e.dry:
 		case op.Put != nil:
 			result.Results[i], err = e.putResult(op.Put)
 		default:
@@ -94,20 +93,41 @@ func (e *evaluation) txn(t *Txn) (result Result, err error) {
 	return result, nil
 }
 
-// checkPut returns the error with which the region would reject a put, so that it precedes the error of a
-// later read.
-func (e *evaluation) checkPut(p *Put) error {
+// simulatePut returns the record that a put would write, or the error with which the region would reject it, so that this
+// precedes the error of a later read.
+func (e *evaluation) simulatePut(p *Put) (record.Record, error) {
 	if p.Lease != 0 && !p.KeepLease {
 		if _, found, err := state.ReadLease(e.rows, e.lease(p.Lease)); err != nil || !found {
-			return cmp.Or(err, errNoLease(p.Lease))
+			return record.Record{}, cmp.Or(err, errNoLease(p.Lease))
 		}
 	}
-	if p.KeepValue || p.KeepLease {
-		if _, found, err := state.Get(e.rows, e.key(p.Key), e.before); err != nil || !found {
-			return cmp.Or[error](err, fault.Wrap(fault.NotFound, ErrNoKey, "key %q does not exist, so it has no value or lease to keep", p.Key))
-		}
+	rec, found, err := state.Get(e.rows, e.key(p.Key), e.before)
+	if err != nil {
+		return rec, err
 	}
-	return nil
+	if !found && (p.KeepValue || p.KeepLease) {
+		return rec, fault.Wrap(fault.NotFound, ErrNoKey, "key %q does not exist, so it has no value or lease to keep", p.Key)
+	}
+	if !found {
+		rec = record.Record{Key: e.key(p.Key), CreateRevision: e.before + 1}
+	}
+	if !p.KeepValue {
+		rec.Value = p.Value
+	}
+	rec.ModifyRevision, rec.Version = e.before+1, rec.Version+1
+	return rec, nil
+}
+
+// written returns the record that a put writes.
+func (e *evaluation) written(p *Put) (record.Record, error) {
+	if e.dry {
+		return e.simulatePut(p)
+	}
+	rec, _, err := state.Get(e.rows, e.key(p.Key), e.before+1)
+	if err == nil && rec.ModifyRevision != e.before+1 {
+		return rec, errRequestIDReused
+	}
+	return rec, err
 }
 
 func (e *evaluation) putResult(p *Put) (result Result, err error) {
@@ -116,12 +136,12 @@ func (e *evaluation) putResult(p *Put) (result Result, err error) {
 			return Result{}, err
 		}
 	}
-	rec, _, err := state.Get(e.rows, e.key(p.Key), e.before+1)
-	if err == nil && rec.ModifyRevision != e.before+1 {
-		return Result{}, errRequestIDReused
+	rec, err := e.written(p)
+	if err != nil {
+		return Result{}, err
 	}
 	e.put, e.changed = slices.Insert(e.put, e.putFrom(p.Key), rec), true
-	return Result{Revision: e.current(), Records: result.Records}, err
+	return Result{Revision: e.current(), Records: result.Records, Truncated: result.Truncated}, nil
 }
 
 func (e *evaluation) deleteResult(d *Delete) (Result, error) {

@@ -88,6 +88,8 @@ type Space struct {
 	unrouted error
 	caller   *core.Caller
 	name     registry.NamespaceKey
+	// truncateAt is set by Truncating.
+	truncateAt int
 }
 
 // Space returns the keys of a namespace. An empty tenant or namespace means `default`.

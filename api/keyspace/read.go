@@ -61,6 +61,8 @@ type Result struct {
 	Count uint64
 	// More is set if the limit of a read has left out records.
 	More bool
+	// Truncated is set if Records is empty because they did not fit. See Space.Truncating.
+	Truncated bool
 	// Succeeded and Results are set for a transaction.
 	Succeeded bool
 	Results   []Result
@@ -211,7 +213,7 @@ func (e *evaluation) available(r *Read) error {
 
 func (e *evaluation) read(r *Read) (Result, error) {
 	s := selection{Read: r, Result: Result{Revision: e.current()}}
-	add := func(rec *record.Record) bool { return s.add(rec) && s.bytes <= e.room }
+	add := func(rec *record.Record) bool { return s.add(rec) && e.used+s.bytes <= e.limit }
 	err := e.available(r)
 	if err == nil && r.Revision == 0 {
 		err = e.each(r.Span, add)
@@ -221,13 +223,25 @@ func (e *evaluation) read(r *Read) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if s.bytes > e.room {
-		return Result{}, fault.Wrap(fault.TooLarge, ErrTooMany, "the response would exceed %s", fault.Size(MaxResultBytes)).WithHint("read the keys in pages")
+	if e.used+s.bytes > e.limit {
+		return e.overflow(*r)
 	}
 	s.trim()
-	e.room -= s.bytes
+	e.used += s.bytes
 	for i := 0; r.KeysOnly && i < len(s.Records); i++ {
 		s.Records[i].Value = nil
 	}
 	return s.Result, nil
+}
+
+// overflow returns the outcome of a read whose records exceed the limit.
+func (e *evaluation) overflow(r Read) (Result, error) {
+	if !e.truncates {
+		return Result{}, fault.Wrap(fault.TooLarge, ErrTooMany, "the response would exceed %s", fault.Size(e.limit)).
+			WithHint("read the keys in pages")
+	}
+	e.used, r.CountOnly = e.limit, true // later reads stop at their first record
+	result, err := e.read(&r)
+	result.Truncated = true
+	return result, err
 }

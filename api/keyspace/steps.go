@@ -205,8 +205,8 @@ func (s Space) evaluateSteps(ctx context.Context, snap *snapshot, list []Step, f
 		keep := func(r *record.Record) bool {
 			kept := *r
 			kept.Value = bytes.Clone(r.Value)
-			out.Records, e.room = append(out.Records, kept), e.room-sizeOf(r)
-			return e.room >= 0
+			out.Records, e.used = append(out.Records, kept), e.used+sizeOf(r)
+			return e.used <= e.limit
 		}
 		var rec *record.Record
 		var err error
@@ -226,7 +226,7 @@ func (s Space) evaluateSteps(ctx context.Context, snap *snapshot, list []Step, f
 			delay, err = state.LockDelay(snap.rows, snap.key(st.Key))
 			result.delay = max(result.delay, time.Duration(delay))
 		}
-		if e.room < 0 {
+		if e.used > e.limit {
 			err = errResponseTooLarge()
 		}
 		if err := cmp.Or(err, e.endStep()); err != nil {

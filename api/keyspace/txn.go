@@ -168,6 +168,9 @@ func (s Space) PrepareWrite(ctx context.Context, conditions []Compare, write Op,
 	if w.at, err = s.admit(ctx, &w.txn); err != nil {
 		return nil, err
 	}
+	if err := s.rehearse(ctx, w.at, &w.txn, options); err != nil {
+		return nil, err
+	}
 	w.Store, w.Op = s.keys.cfg.Core.Writes, record.Op{Type: record.OpTxn, Txn: w.txn.stored(w.at)}
 	s.sign(ctx, w.at, &w.Op, options)
 	return w, nil
@@ -187,19 +190,16 @@ func (s Space) admit(ctx context.Context, t *Txn) (place, error) {
 
 // run runs an authorized transaction.
 func (s Space) run(ctx context.Context, at place, t *Txn, options *pb.WriteOptions, local bool) (Result, error) {
-	writes := t.Writes()
-	// A read of a revision that is not available must fail before anything is written.
-	if !writes || t.any(func(op Op) bool { return op.Read != nil && (op.Read.Revision != 0 || op.Read.Negative != 0) }) {
-		snap, err := s.keys.pin(ctx, at, local && !writes && !t.any(func(op Op) bool { return s.keys.behind(op.Read) }))
+	if !t.Writes() {
+		snap, err := s.keys.pin(ctx, at, local && !t.any(func(op Op) bool { return s.keys.behind(op.Read) }))
 		if err != nil {
 			return Result{}, err
 		}
-		e := snap.evaluate(ctx, snap.revision)
-		e.dry = true
-		result, err := e.txn(t)
-		if snap.release(); err != nil || !writes {
-			return result, err
-		}
+		defer snap.release()
+		return snap.evaluate(ctx, snap.revision).txn(t)
+	}
+	if err := s.rehearse(ctx, at, t, options); err != nil {
+		return Result{}, err
 	}
 	applied, err := s.propose(ctx, at, record.Op{Type: record.OpTxn, Txn: t.stored(at)}, options)
 	if err != nil {
@@ -208,11 +208,32 @@ func (s Space) run(ctx context.Context, at place, t *Txn, options *pb.WriteOptio
 	return s.resultOf(ctx, at, t, applied)
 }
 
+// rehearse fails before anything is written if a transaction reads a revision that is not available, or too much.
+func (s Space) rehearse(ctx context.Context, at place, t *Txn, options *pb.WriteOptions) error {
+	if !s.mayOverflow(t) && !t.any(func(op Op) bool { return op.Read != nil && (op.Read.Revision != 0 || op.Read.Negative != 0) }) {
+		return nil
+	}
+	snap, err := s.keys.pin(ctx, at, false)
+	if err != nil {
+		return err
+	}
+	defer snap.release()
+	if id := options.GetRequestId(); id != "" { // a retry has the outcome of its first attempt
+		if _, applied, err := state.ReadRequest(snap.rows, at.tenant, id); applied || err != nil {
+			return err
+		}
+	}
+	e := snap.evaluate(ctx, snap.revision)
+	e.dry, e.limit = true, s.room()
+	_, err = e.txn(t)
+	return err
+}
+
 // resultOf returns the result of a transaction that has been applied, and records its effects.
 func (s Space) resultOf(ctx context.Context, at place, t *Txn, applied record.Result) (_ Result, err error) {
 	result, ok := plainResult(t, applied)
 	if !ok {
-		result, err = s.keys.replay(ctx, at, t, applied)
+		result, err = s.replay(ctx, at, t, applied)
 	}
 	if result.Duplicate = applied.Duplicate; err == nil {
 		s.recordTxn(t, &result)
@@ -251,14 +272,14 @@ func before(applied record.Result) uint64 {
 }
 
 // replay computes the results of a transaction that has been applied on this node.
-func (k *Keys) replay(ctx context.Context, at place, t *Txn, applied record.Result) (Result, error) {
-	snap, err := pin(k.cfg.Region, at)
+func (s Space) replay(ctx context.Context, at place, t *Txn, applied record.Result) (Result, error) {
+	snap, err := pin(s.keys.cfg.Region, at)
 	if err != nil {
 		return Result{}, errResultsLost(applied, err)
 	}
 	defer snap.release()
 	e := snap.evaluate(ctx, before(applied))
-	e.applied = true
+	e.applied, e.limit, e.truncates = true, s.room(), s.truncateAt > 0
 	if err := cmp.Or(state.Readable(snap.rows, record.ShardData, e.before), state.Readable(snap.rows, record.ShardData, applied.Revision)); err != nil {
 		return Result{}, errResultsLost(applied, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -421,5 +422,33 @@ func TestSpace_Permissions(t *testing.T) {
 	_, revoke = s.Revoke(ctx, own, nil)
 	if err := errors.Join(allowed, renewal, revoke, stream.Add(Watch{Span: Prefix("my/")})); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestTxn_LargeResults(t *testing.T) {
+	t.Parallel()
+	n, ctx := startNodes(t, 1)[0], t.Context()
+	space, large := n.all.Truncating(10_000), strings.Repeat("x", 6000)
+	read := Op{Read: &Read{Span: One("k")}}
+	txn := &Txn{Then: []Op{put("mark", "1"), read, read}}
+
+	// The measurement includes what the transaction itself writes.
+	if _, err := space.Txn(ctx, &Txn{Then: []Op{put("k", large), read, read}}, nil, false); !fault.Is(err, fault.TooLarge) {
+		t.Errorf("reading its own write twice: %v", err)
+	}
+	if got := must(n.all.Read(ctx, read.Read, false)); got.Count != 0 {
+		t.Error("a rejected transaction has written")
+	}
+
+	n.region.propose = func(ctx context.Context, op record.Op) (record.Result, error) {
+		n.region.propose = n.region.Region.Propose
+		n.do(t, put("k", large))
+		return n.region.Propose(ctx, op)
+	}
+	for _, attempt := range []string{"first", "retry"} {
+		got, err := space.Txn(ctx, txn, &pb.WriteOptions{RequestId: "grown"}, false)
+		if err != nil || got.Results[1].Truncated || len(got.Results[1].Records) != 1 || !got.Results[2].Truncated || got.Results[2].Count != 1 {
+			t.Fatalf("%s, after the key has grown: %v", attempt, err)
+		}
 	}
 }

@@ -33,7 +33,7 @@ func write[R any](
 	if err != nil {
 		return none, err
 	}
-	w, err := s.space(ctx, req).PrepareWrite(ctx, conditions, op, req.GetOptions())
+	w, err := s.space(ctx, req).Truncating(maxResponse).PrepareWrite(ctx, conditions, op, req.GetOptions())
 	if err != nil {
 		return none, err
 	}
@@ -67,12 +67,6 @@ func errCondition(conditions []keyspace.Compare) error {
 		return fault.New(fault.Conflict, "key %s is not at revision %d", quote(c.From), c.Number).WithHint("read the key again, and repeat the change")
 	}
 	return fault.New(fault.Conflict, "the condition on %s does not hold", quote(conditions[0].From))
-}
-
-// errResultSize reports a write whose results cannot be sent.
-func errResultSize(revision uint64) error {
-	return fault.New(fault.OutcomeUnknown, "the request was applied at revision %d, but its results exceed %s", revision, fault.Size(maxResponse)).
-		WithHint("list the keys at that revision or the one before").WithRevision(revision)
 }
 
 // PutKey writes one key.
@@ -120,11 +114,9 @@ func (s *KeyService) DeleteKeys(ctx context.Context, req *pb.DeleteKeysRequest) 
 }
 
 func respondToDelete(header *pb.WriteHeader, result keyspace.Result) (*pb.DeleteKeysResponse, error) {
-	resp := &pb.DeleteKeysResponse{Header: header, Deleted: result.Count, Previous: keyValues(result.Records)}
-	if proto.Size(resp) > maxResponse {
-		return nil, errResultSize(header.GetRevision())
-	}
-	return resp, nil
+	return &pb.DeleteKeysResponse{
+		Header: header, Deleted: result.Count, Previous: keyValues(result.Records), Truncated: result.Truncated,
+	}, nil
 }
 
 // TxnKeys runs a transaction.
@@ -137,26 +129,25 @@ func (s *KeyService) TxnKeys(ctx context.Context, req *pb.TxnKeysRequest) (*pb.T
 	if reader.comparisons+reader.accesses == 0 { // it would need no permission, and still reveal whether the namespace exists
 		return nil, fault.Field("txn", "has no comparison, put, delete or get")
 	}
-	result, err := s.space(ctx, req).Txn(ctx, t, req.GetOptions(), false)
+	result, err := s.space(ctx, req).Truncating(maxResponse).Txn(ctx, t, req.GetOptions(), false)
 	if err != nil {
 		return nil, err
 	}
 	header := s.writeHeader(req, result.Revision, result.Duplicate)
 	resp := &pb.TxnKeysResponse{Header: header, Succeeded: result.Succeeded, Results: resultsOf(result.Results)}
-	switch {
-	case proto.Size(resp) <= maxResponse:
-		return resp, nil
-	case t.Writes():
-		return nil, errResultSize(result.Revision)
-	default:
+	if !t.Writes() && proto.Size(resp) > maxResponse {
 		return nil, errResponseSize("set a limit, or list the keys in pages")
 	}
+	return resp, nil
 }
 
 func resultsOf(results []keyspace.Result) []*pb.KeyResult {
 	out := make([]*pb.KeyResult, len(results))
 	for i, r := range results {
-		out[i] = &pb.KeyResult{Kvs: keyValues(r.Records), Count: r.Count, More: r.More, Succeeded: r.Succeeded, Results: resultsOf(r.Results)}
+		out[i] = &pb.KeyResult{
+			Kvs: keyValues(r.Records), Count: r.Count, More: r.More, Truncated: r.Truncated,
+			Succeeded: r.Succeeded, Results: resultsOf(r.Results),
+		}
 	}
 	return out
 }

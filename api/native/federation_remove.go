@@ -100,7 +100,7 @@ func (p *preview) strandedGuests(ctx context.Context, region [16]byte) {
 	}
 	caller, count := &core.CallFrom(ctx).Principal, 0
 	var names []string
-	for x := range p.api.AllProxies(ctx) {
+	for x := range p.api.proxies(listTimeout).From(ctx, "") {
 		if from, ok := v.RegionNamed(x.GetGuestFrom()); !ok || from.ID != region { // a proxy may use a former name
 			continue
 		}

@@ -28,9 +28,15 @@ func (api *API) askPeers(ctx context.Context, method uint8, question []byte, tak
 // AskAllPeers is askPeers for a sum over the region. It returns the members that did not contribute,
 // including those that are down.
 func (api *API) AskAllPeers(ctx context.Context, method uint8, question []byte, take func(answer []byte) error) (missing []string) {
+	return api.askMembers(ctx, api.peerTimeout(), method, question, func(_ string, answer []byte) error { return take(answer) })
+}
+
+func (api *API) askMembers(
+	ctx context.Context, limit time.Duration, method uint8, question []byte, take func(node string, answer []byte) error,
+) (missing []string) {
 	answered := map[string]bool{api.cfg.Node: true}
-	api.askPeers(ctx, method, question, func(node string, answer []byte) error {
-		err := take(answer)
+	api.askPeersWithin(ctx, limit, method, question, func(node string, answer []byte) error {
+		err := take(node, answer)
 		answered[node] = err == nil
 		return err
 	})

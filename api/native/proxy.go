@@ -2,7 +2,6 @@ package native
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"time"
 
@@ -111,9 +110,17 @@ func (api *API) proxies(timeout time.Duration) proxylist.Region {
 	}}
 }
 
-// AllProxies lists the proxies of every node that responds. It authorizes nobody.
-func (api *API) AllProxies(ctx context.Context) iter.Seq[*pb.Proxy] {
-	return api.proxies(listTimeout).From(ctx, "")
+// EachProxy visits the proxies of every node, and returns the members that did not list all of theirs. It authorizes nobody.
+func (api *API) EachProxy(ctx context.Context, visit func(*pb.Proxy)) (silent []string) {
+	all := api.proxies(listTimeout)
+	all.Ask = func(ctx context.Context, question []byte, take func(string, []byte) error) {
+		silent = append(silent, api.askMembers(ctx, listTimeout, noderpc.Proxies, question, take)...)
+	}
+	for p := range all.From(ctx, "") {
+		visit(p)
+	}
+	slices.Sort(silent)
+	return slices.Compact(silent)
 }
 
 // allProxies lists the proxies of every node that responds, in the same order on every node.

@@ -3,6 +3,7 @@ package secrets
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -71,11 +72,32 @@ func (s *KeyService) Rekey(ctx context.Context, req *pb.RekeyRequest) (*pb.Rekey
 	if err := valid.Text("options.message", writer.Message, registry.MaxDescription); err != nil {
 		return nil, err
 	}
-	resp, err := s.rotator().Step(ctx, req, writer)
+	rotator := s.rotator()
+	if req.GetMaster() && !req.GetForce() {
+		if err := s.checkNodes(ctx, req); err != nil {
+			return nil, err
+		}
+		rotator.BeforeFinish = s.Replicas.AwaitKey
+	}
+	resp, err := rotator.Step(ctx, req, writer)
 	if err == nil && resp.GetFinished() && s.RekeyGroup != nil {
 		resp.Finished, err = s.RekeyGroup(ctx, tenant, resp.GetTarget())
 	}
 	return resp, err
+}
+
+// checkNodes keeps a rotation of the master key from beginning while a node cannot confirm that it can decrypt the new key.
+func (s *KeyService) checkNodes(ctx context.Context, req *pb.RekeyRequest) error {
+	down := s.Ring.DownNodes()
+	if len(down) == 0 || req.GetTarget() != 0 {
+		return nil
+	}
+	key, err := s.Ring.MasterKey(ctx)
+	if err != nil || key.GetRekeying() {
+		return err
+	}
+	return fault.New(fault.Conflict, "the master key was not changed: these nodes are down, and may be unable to decrypt a new one: %s",
+		strings.Join(down, ", ")).WithHint("start or remove them, or use --force")
 }
 
 func (s *KeyService) rotator() *rekey.Rotator {

@@ -47,6 +47,8 @@ type audited struct {
 	opened uint64
 	// recorded is set if the call was recorded before it responded.
 	recorded bool
+	// queued is set once the call has an entry, and batched if it is part of a batch.
+	queued, batched bool
 }
 
 // changes reports whether a method writes, administers or issues a certificate, so that every call is recorded.

@@ -47,6 +47,7 @@ func (s *Server) recordCall(c *call, e *audit.Entry) {
 		e.Reason += "message: " + req.GetOptions().GetMessage()
 	}
 	s.cfg.Audit.Log.Record(e)
+	c.audited.queued = true
 	for notes := range slices.Chunk(further, notesPerEntry) {
 		e.Reason = strings.Join(notes, "; ")
 		s.cfg.Audit.Log.Record(e)
@@ -121,4 +122,11 @@ func affectedTenant(c *call, d *core.Decided) string {
 		}
 	}
 	return ""
+}
+
+// awaitAudit holds back the response to a change until its entries are in the file. A batch waits once for all of its results.
+func (s *Server) awaitAudit(c *call) {
+	if c.audited.queued && !c.audited.batched && (len(c.Effects) > 0 || c.changes()) {
+		s.cfg.Audit.Log.Flush()
+	}
 }

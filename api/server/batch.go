@@ -30,6 +30,9 @@ func batchService(s *Server) rpc.Service {
 	if s.cfg.Queue != nil && s.cfg.Tracer == nil { // a span of the commit needs a goroutine that waits for it
 		service.Defers, service.Flush = defers, s.cfg.Queue.Flush
 	}
+	if log := s.cfg.Audit.Log; log != nil {
+		service.BeforeSend = log.Flush
+	}
 	return service.Describe()
 }
 
@@ -63,7 +66,7 @@ type batchedCall struct {
 func (s *Server) serveBatched(w *batches.Write) {
 	u := s.unaries[w.Method]
 	b := &batchedCall{s: s, u: u, c: newCall(u.row, nil), write: w}
-	b.c.shared.OmitConfig = w.OmitConfig
+	b.c.shared.OmitConfig, b.c.audited.batched = w.OmitConfig, true
 	if w.Deferrable {
 		b.c.shared.Defer = b
 	}

@@ -113,6 +113,7 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		if c.row.etcd { // keys never leave their region
 			return nil
 		}
+		c.shared.DigestRequest()
 		if c.namespace, c.routed = routedNamespace(c.row, req); c.routed && (c.shared.Visitor != nil || s.core.Reads.InGroup(c.namespace)) {
 			return errElsewhere
 		}
@@ -274,6 +275,7 @@ func (s *Server) oversized(r *row, in *envelope) error {
 // finish logs, counts and converts the end of a call.
 func (s *Server) finish(ctx context.Context, c *call, span trace.Span, err error) error {
 	s.auditCall(ctx, c, err)
+	s.awaitAudit(c)
 	elapsed := time.Since(c.Began)
 	if err == nil {
 		s.metrics.record(ctx, c.row, nil, elapsed)

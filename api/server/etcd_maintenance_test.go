@@ -193,8 +193,13 @@ func TestEtcdSnapshot_HasTheUsersOnlyForRoot(t *testing.T) {
 	addEtcdUser(t, w.realm(t, "saved"), "app", "app", "a", "b")
 	w.write(t, `{"role":{"tenant":"shop","name":"keys","rules":[{"verbs":["*"],"kinds":["kv","lease"]}]}}`)
 	w.grant(t, "keys", shop, "keys", "")
-	for caller, want := range map[string]string{"admin": "[1] [app] a-b true", "keys": "[] [] - false"} {
-		c := w.etcdAs(t, "shop/saved/"+w.tokens[caller])
+	raw := etcdserverpb.NewMaintenanceClient(w.etcdAs(t, "shop/saved/"+w.tokens["keys"]).ActiveConnection())
+	_, err := succeeds(raw.Snapshot(t.Context(), &etcdserverpb.SnapshotRequest{}))(t).Recv()
+	if !errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
+		t.Errorf("while authentication is enabled, a snapshot without the users returns %v", err)
+	}
+	for caller, want := range map[string]string{"saved/" + w.tokens["admin"]: "[1] [app] a-b true", "default/" + w.tokens["keys"]: "[] [] - false"} {
+		c := w.etcdAs(t, "shop/"+caller)
 		stream := succeeds(c.Snapshot(t.Context()))(t)
 		file, path := succeeds(io.ReadAll(stream))(t), filepath.Join(t.TempDir(), "db")
 		succeeds(0, errors.Join(stream.Close(), os.WriteFile(path, file[:len(file)-sha256.Size], 0o600)))(t)

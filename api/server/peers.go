@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"iter"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -17,8 +16,10 @@ func (s *Server) HandleTrafficHistory(ctx context.Context, from string, payload 
 	return s.native.HandleTrafficHistory(ctx, from, payload)
 }
 
-// AllProxies calls [native.API.AllProxies].
-func (s *Server) AllProxies(ctx context.Context) iter.Seq[*pb.Proxy] { return s.native.AllProxies(ctx) }
+// EachProxy calls [native.API.EachProxy].
+func (s *Server) EachProxy(ctx context.Context, visit func(*pb.Proxy)) (silent []string) {
+	return s.native.EachProxy(ctx, visit)
+}
 
 // askPeers lets a service that is created before the native API call the other nodes through it.
 func (s *Server) askPeers(ctx context.Context, method uint8, question []byte, take func(answer []byte) error) []string {

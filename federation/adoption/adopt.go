@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"iter"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,8 +55,8 @@ type Config struct {
 	Access func() Access
 	// Data may be nil.
 	Data func() Data
-	// Proxies lists the proxies that are connected to this region. It may be nil.
-	Proxies func(context.Context) iter.Seq[*pb.Proxy]
+	// Proxies visits the proxies that are connected to this region, and returns the servers that did not list theirs. It may be nil.
+	Proxies func(ctx context.Context, visit func(*pb.Proxy)) (silent []string)
 	// TookOver, which may be nil, is called when a takeover has finished.
 	TookOver func()
 }

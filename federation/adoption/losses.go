@@ -35,7 +35,7 @@ var expendable = []record.Kind{record.KindInstance, record.KindSession, record.K
 // from which it removes hidden names.
 func withDependents(ctx context.Context, o RegionOrder, records []*pb.RecordCount) ([]*pb.RecordCount, error) {
 	for _, n := range records {
-		if o.Inventory == nil || !o.Inventory.MayName(n) {
+		if n.GetKind() != KindSilentServer && (o.Inventory == nil || !o.Inventory.MayName(n)) {
 			n.Names = nil
 		}
 	}
@@ -46,12 +46,14 @@ func withDependents(ctx context.Context, o RegionOrder, records []*pb.RecordCoun
 	return slices.Concat(state, o.Inventory.Dependents(), records), err
 }
 
-// checkRemaining fails if anything would be lost without Force. A dry run reports it instead.
+// checkRemaining fails if anything would be lost, or could not be checked, without Force. A dry run reports it instead.
 func (a *Adopter) checkRemaining(o RegionOrder, progress *pb.MoveProgress) error {
-	var lost, keys []string
+	var lost, keys, unchecked []string
 	hint := ""
 	for _, n := range progress.GetRemaining() {
-		if !slices.Contains(expendable, record.KindNamed(n.GetKind())) {
+		if n.GetKind() == KindSilentServer {
+			unchecked = append(unchecked, n.GetReason()+": "+strings.Join(n.GetNames(), ", "))
+		} else if !slices.Contains(expendable, record.KindNamed(n.GetKind())) {
 			lost = append(lost, lossText(n))
 		}
 		if n.GetKind() == record.KindKV.Name() || n.GetKind() == record.KindSecret.Name() {
@@ -65,9 +67,12 @@ func (a *Adopter) checkRemaining(o RegionOrder, progress *pb.MoveProgress) error
 	if len(keys) > 0 && hint == "" && !o.MoveData {
 		hint = "--move-data moves keys and secrets; otherwise "
 	}
-	progress.RequiresForce = len(lost) > 0 && !o.Force
+	progress.RequiresForce = len(lost)+len(unchecked) > 0 && !o.Force
 	if !progress.GetRequiresForce() || o.DryRun {
 		return nil
+	}
+	if len(lost) == 0 {
+		return fault.New(fault.Conflict, "%s", strings.Join(unchecked, "; ")).WithHint("start or remove those servers, or use --force")
 	}
 	if len(keys) == len(lost) {
 		return fault.New(fault.Conflict, "keys or secrets exist only in region %s (%s)", a.self(), strings.Join(keys[:min(len(keys), 5)], ", ")).

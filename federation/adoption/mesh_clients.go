@@ -18,12 +18,16 @@ import (
 // KindMeshClient is the kind of a RecordCount that lists sidecars, mesh gateways and gRPC processes in the mesh.
 const KindMeshClient = "mesh client"
 
-// meshClientsOf counts by namespace the mesh clients of a region that are connected here. A gateway can do without its identity.
+// KindSilentServer is the kind of a RecordCount that lists the servers whose mesh clients could not be counted.
+const KindSilentServer = "silent server"
+
+// meshClientsOf counts by namespace the mesh clients of a region that are connected here, and names the servers that did not
+// list theirs. A gateway can do without its identity.
 func (a *Adopter) meshClientsOf(ctx context.Context, region [16]byte) (all []*pb.RecordCount) {
 	if a.cfg.Proxies == nil {
 		return nil
 	}
-	for p := range a.cfg.Proxies(ctx) {
+	silent := a.cfg.Proxies(ctx, func(p *pb.Proxy) {
 		own := a.cfg.Here.Identity.RegionID
 		if p.GetGuestFrom() != "" {
 			own, _ = a.cfg.Peers.CurrentOrFormer(p.GetGuestFrom())
@@ -31,11 +35,20 @@ func (a *Adopter) meshClientsOf(ctx context.Context, region [16]byte) (all []*pb
 		if own == region && p.GetIdentity() != "" && p.GetRole() != "edge" {
 			all = addMeshClients(all, &pb.RecordCount{Tenant: p.GetTenant(), Namespace: p.GetNamespace(), Count: 1, Names: []string{p.GetId()}})
 		}
+	})
+	if len(silent) > 0 {
+		all = append(all, &pb.RecordCount{
+			Kind: KindSilentServer, Count: uint64(len(silent)), Names: silent,
+			Reason: "sidecars may be connected to these servers of region " + a.self() + ", which did not respond",
+		})
 	}
 	return all
 }
 
 func addMeshClients(all []*pb.RecordCount, more *pb.RecordCount) []*pb.RecordCount {
+	if more.GetKind() == KindSilentServer {
+		return append(all, more)
+	}
 	at := slices.IndexFunc(all, func(n *pb.RecordCount) bool {
 		return n.GetTenant() == more.GetTenant() && n.GetNamespace() == more.GetNamespace()
 	})

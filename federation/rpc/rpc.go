@@ -49,6 +49,8 @@ const (
 	Rejoin   Method = 41 // return its signed list of peers to a region that may have lost its data
 
 	DataHandover Method = 48 // check or store the regional data of the caller, which retires
+
+	SecretsKey Method = 57 // report whether the answering region encrypts for a public key of the caller
 )
 
 // Message types on a stream of calls.

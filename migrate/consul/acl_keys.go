@@ -3,6 +3,7 @@ package consul
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -33,7 +34,10 @@ func (m *importer) findStaleHolders(ctx context.Context) (err error) {
 		}
 	}
 	if isRefusal(err) || fault.Is(err, fault.Unauthenticated) {
-		m.report.warn("unverified: imported tokens may read keys that Consul denies them, because the ACLs cannot be read: %v", err)
+		m.unreadACLs = fmt.Sprintf("imported tokens may read keys that Consul denies them, because the ACLs cannot be read: %v", err)
+		if m.Force {
+			m.report.warn("unverified: %s", m.unreadACLs)
+		}
 		return nil
 	} else if err != nil {
 		return err
@@ -58,6 +62,9 @@ func (m *importer) findStaleHolders(ctx context.Context) (err error) {
 
 // exposure returns why a value must not be written, or "".
 func (m *importer) exposure(key string) string {
+	if m.unreadACLs != "" && !m.Force {
+		return m.unreadACLs + "; use tokens that can read them, or --force"
+	}
 	q := consulacl.Question{Resource: "key", Name: key, Access: mayRead}
 	for _, h := range m.stale {
 		if h.ours.allows(q, sourceConfig{}) && !h.theirs.allows(q, m.config) {

@@ -69,6 +69,8 @@ type importer struct {
 	labels      map[subject]string
 	// stale has the imported tokens and roles that this import does not update, although their rules differ.
 	stale []staleHolder
+	// unreadACLs says why stale could not be determined.
+	unreadACLs string
 
 	mu     sync.Mutex
 	report *Report
@@ -141,7 +143,7 @@ func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, e
 		return m.report, err
 	}
 	m.report.Complete = true
-	if err = m.report.verdict(); err == nil && o.VerifyOnly && o.Prefix != "" && len(m.report.Counts[KindKey]) == 0 {
+	if err = m.report.verdict(o.Force); err == nil && o.VerifyOnly && o.Prefix != "" && len(m.report.Counts[KindKey]) == 0 {
 		err = fault.New(fault.Conflict, "there are no keys to verify under %q", o.Prefix).WithHint("check --prefix and the address of Consul")
 	}
 	return m.report, err

@@ -147,7 +147,7 @@ func (r *Report) sort() {
 }
 
 // verdict returns an error if the namespace cannot take Consul's place yet.
-func (r *Report) verdict() error {
+func (r *Report) verdict(force bool) error {
 	switch {
 	case r.MissingDenies > 0:
 		return fault.New(fault.Conflict, "intentions that deny calls in Consul are not in effect here: %d", r.MissingDenies).
@@ -165,6 +165,9 @@ func (r *Report) verdict() error {
 		return fault.New(fault.Conflict, "items that could not be copied: %d", r.Total(Failed)).WithHint("the report has the reasons; repeating the import is safe")
 	case r.Total(Different) > 0:
 		return fault.New(fault.Conflict, "items that differ: %d", r.Total(Different))
+	case len(r.Unverified) > 0 && !force:
+		return fault.New(fault.Denied, "permissions that could not be compared with Consul's: %d", len(r.Unverified)).
+			WithHint("the report says what is missing; --force accepts them")
 	}
 	return nil
 }

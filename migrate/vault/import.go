@@ -26,6 +26,8 @@ type Options struct {
 	// Overwrite adds a version to a secret whose current version was not imported from the same path.
 	Overwrite bool
 	DryRun    bool
+	// Force writes values and roles although the access that they give could not be compared with that in Vault.
+	Force bool
 	// Verify compares both sides as they are, and fails if they differ. It writes nothing.
 	Verify bool
 	// Logins, if set, receives the policies, the login methods and their roles, the transit keys and the settings of mounts.

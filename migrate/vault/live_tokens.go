@@ -165,6 +165,12 @@ func (l *loginImporter) protectEntries() {
 	exposing := slices.DeleteFunc(l.importedRoles(), func(r *role) bool {
 		return l.Verify || r.isEnabled() && r.gained == nil || len(c.tokenGains(r, l.here)) == 0
 	})
+	var unverified error
+	for _, r := range l.importedRoles() {
+		if unverified == nil && !l.Force && !l.Verify && r.isEnabled() && r.gained == nil && !r.unread && r.skipped == "" {
+			unverified = l.checkVerified(l.review(r))
+		}
+	}
 	l.mayWrite = func(e entry) error {
 		for _, r := range exposing {
 			c := c
@@ -175,6 +181,6 @@ func (l *loginImporter) protectEntries() {
 					WithHint("remove the cause, or revoke them")
 			}
 		}
-		return nil
+		return unverified
 	}
 }

@@ -39,6 +39,8 @@ type drift struct {
 	// inVault has the policies by name, and added the names of those that entities and groups add to roles.
 	inVault map[string]policy
 	added   []string
+	// unread says which entities and groups could not be read.
+	unread string
 }
 
 // protectPlain sets mayWrite. Nothing is read unless a value has to be written.
@@ -46,12 +48,14 @@ func (im *importer) protectPlain(ctx context.Context) {
 	load := sync.OnceValues(func() (*drift, error) {
 		d := &drift{loginImporter: &loginImporter{importer: im}, objects: map[string]settings{}, inVault: map[string]policy{}}
 		err := d.load(ctx)
-		if fault.Is(err, fault.Denied) && d.states == nil || len(d.states) == 0 && err == nil {
-			return nil, nil // a token that may only write secrets is not used for logins
-		}
 		if fault.Is(err, fault.Denied) {
-			im.warn("unverified: imported roles may read secrets that Vault denies them; --logins-to compares that: %s", textOf(err))
-			return nil, nil
+			return nil, im.acceptUnverified(textOf(err))
+		}
+		if len(d.states) == 0 {
+			return nil, err
+		}
+		if err == nil && d.unread != "" {
+			err = im.acceptUnverified(d.unread)
 		}
 		return d, err
 	})
@@ -66,6 +70,20 @@ func (im *importer) protectPlain(ctx context.Context) {
 		}
 		return nil
 	}
+}
+
+// acceptUnverified returns the error for values whose readers could not be compared. With Force, it only warns.
+func (im *importer) acceptUnverified(why string) error {
+	if !im.Force {
+		return errUnverified(why)
+	}
+	im.warn("unverified: imported roles may read secrets that Vault denies them: %s", why)
+	return nil
+}
+
+func errUnverified(why string) error {
+	return fault.New(fault.Denied, "cannot verify that imported roles gain no access: %s", why).
+		WithHint("use tokens that can read that, or accept the risk with --force")
 }
 
 func (d *drift) load(ctx context.Context) error {
@@ -140,7 +158,7 @@ func (d *drift) loadHolders(ctx context.Context, accessors []string) error {
 	slices.Sort(d.added)
 	d.added = slices.Compact(d.added)
 	if len(unverified) > 0 {
-		d.warn("unverified: imported roles may read secrets that Vault denies them, because %s", strings.Join(unverified, ", and "))
+		d.unread = strings.Join(unverified, ", and ")
 	}
 	return nil
 }

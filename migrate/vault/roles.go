@@ -97,12 +97,24 @@ func (l *loginImporter) review(r *role) *Access {
 		case !r.isEnabled() || o.current == nil || write && !l.Verify || o.wanted != nil && o.wanted.agrees(o.current):
 		case o.wanted == nil || digest == o.wanted.digest() && !l.Verify:
 			// Vault's is not known, or an administrator has adapted it, for example to another address of the cluster.
-			a.Unverified = append(a.Unverified, o.path+" is not that of Vault")
+			a.Unverified = append(a.Unverified, o.path+adaptedHere)
 		default:
 			login(o.path, o.wanted.looser(o.current))
 		}
 	}
 	return a
+}
+
+// adaptedHere ends the entry of Access.Unverified for a setting of a login method that an import leaves as it is.
+const adaptedHere = " is not that of Vault"
+
+// checkVerified fails if a comparison could not read all that restricts a role, unless that is accepted or nothing is written.
+func (l *loginImporter) checkVerified(a *Access) error {
+	unread := slices.DeleteFunc(slices.Clone(a.Unverified), func(why string) bool { return strings.HasSuffix(why, adaptedHere) })
+	if len(unread) == 0 || l.Force || l.Verify {
+		return nil
+	}
+	return errUnverified(strings.Join(unread, ", "))
 }
 
 // guard disables a role that an import has enabled, if it has or would get more than in Vault.
@@ -128,7 +140,10 @@ func (l *loginImporter) updateEnabled(ctx context.Context) error {
 			if write, _ := l.plan(&r.object); !write || l.DryRun || r.gained != nil || r.skipped != "" || !r.isEnabled() {
 				continue
 			}
-			if l.obstacle(r) != nil || len(l.review(r).Gains) > 0 {
+			if l.obstacle(r) != nil {
+				continue
+			}
+			if a := l.review(r); len(a.Gains) > 0 || l.checkVerified(a) != nil {
 				continue
 			}
 			if r.err = l.sendRole(ctx, &Item{}, r); r.err == nil {
@@ -175,7 +190,11 @@ func (l *loginImporter) copyRole(ctx context.Context, item *Item, r *role) error
 		return err
 	}
 	if r.gained == nil {
-		if item.Access = l.review(r); err == nil && len(item.Access.Gains) == 0 {
+		item.Access = l.review(r)
+		if len(item.Access.Gains) == 0 {
+			err = cmp.Or(err, l.checkVerified(item.Access))
+		}
+		if err == nil && len(item.Access.Gains) == 0 {
 			if r.err = l.writeRole(ctx, item, r); r.err == nil {
 				item.Access.Disabled = l.Verify && !r.isEnabled()
 				return nil

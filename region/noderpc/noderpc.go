@@ -49,6 +49,7 @@ const (
 	DrainSample    uint8 = 43 // drain: get the responses that the node's proxies have reported for each service
 	Timeline       uint8 = 44 // timeline: get what the node has recorded about a service
 	Recovery       uint8 = 52 // federation: get from the leader whether the region has caught up with its peers
+	SecretHomes    uint8 = 57 // replica: get from the leader the homes that have not confirmed the key of the region
 	Unimported     uint8 = 58 // federation: announce that no peer imports from the region
 	GroupIdentity  uint8 = 60 // region: get the identity of a group; open to the servers of its member regions
 	GroupConsent   uint8 = 61 // group: get whether the node may host a replica of a group

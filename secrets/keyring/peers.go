@@ -37,6 +37,12 @@ func (r *Ring) others() (up, down []string) {
 	return r.cfg.Peers.Others()
 }
 
+// DownNodes returns the members that cannot be asked whether they can decrypt a new master key.
+func (r *Ring) DownNodes() []string {
+	_, down := r.others()
+	return down
+}
+
 // ask calls Handle on the other live nodes.
 func (r *Ring) ask(ctx context.Context, payload []byte) []reply {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)

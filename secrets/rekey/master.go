@@ -47,6 +47,11 @@ func (r *Rotator) stepMaster(ctx context.Context, v *registry.View, target uint6
 	if err != nil || !clean || keysLeft > 0 {
 		return resp, err
 	}
+	if r.BeforeFinish != nil {
+		if err := r.BeforeFinish(ctx); err != nil {
+			return nil, err
+		}
+	}
 	warnings, err := r.ring.FinishMaster(ctx, target)
 	resp.Finished, resp.Warnings = true, append(skipped, warnings...)
 	return resp, err

@@ -15,6 +15,9 @@ import (
 
 // Rotator takes the steps of key rotations.
 type Rotator struct {
+	// BeforeFinish, if set, can keep a rotation of the master key unfinished by returning an error.
+	BeforeFinish func(context.Context) error
+
 	region store.Region
 	views  store.Views
 	ring   *keyring.Ring

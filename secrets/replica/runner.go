@@ -29,7 +29,8 @@ type Region interface {
 	Leads() (leads bool, changed <-chan struct{})
 }
 
-// Config configures a Runner. All fields except FormerKeys, PublishFormer, Rejecting, Age, AskOutdated and Operator are required.
+// Config configures a Runner. All fields except FormerKeys, PublishFormer, Rejecting, Age, AskOutdated, AskKey, Leader and
+// Operator are required.
 type Config struct {
 	// Self is the ID of this region.
 	Self   [16]byte
@@ -52,6 +53,9 @@ type Config struct {
 	Age func(region [16]byte) (_ time.Duration, known bool)
 	// AskOutdated returns the result of Outdated in a peer.
 	AskOutdated func(ctx context.Context, region [16]byte, tenant uint32, m *pb.Secret) (bool, error)
+	// AskKey reports whether a peer encrypts for a public key of this region, and Leader reaches the node that can ask.
+	AskKey func(ctx context.Context, region [16]byte, public []byte) (bool, error)
+	Leader leading.Region
 	// Operator reports whether a principal of a peer may change the homes of a tenant. If it is nil, none may.
 	Operator func(region [16]byte, principal string, tenant uint32) bool
 

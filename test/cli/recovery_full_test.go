@@ -54,3 +54,7 @@ func TestSecretKeys_Rekey(t *testing.T) {
 	}
 	runRecovery(t, "secret_rekey.txtar", nil, "KMS="+v.URL, "KMS_TOKEN="+testvault.Token)
 }
+
+func TestAudit_PowerFailure(t *testing.T) { runRecovery(t, "audit_power.txtar", nil) }
+
+func TestUncheckedServers(t *testing.T) { runRecovery(t, "unchecked_servers.txtar", nil) }

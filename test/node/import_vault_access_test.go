@@ -167,8 +167,14 @@ func (m *vaultMove) testGroups(t *testing.T) {
 	want = map[string]string{
 		"auth/apps/role/insider": "unchanged...unverified...login-enforcement...identity/group/id...sys/mounts/auth/apps/tune",
 	}
-	m.imports(t, "", 0, want)
+	m.imports(t, "--force", 0, want)
 	m.imports(t, "--verify", 3, want)
+
+	// Without --force, neither kind of import writes a value whose readers it cannot compare.
+	s.ok(t, "PUT secret/data/unchecked", `{"data":{"v":"CANARY"}}`)
+	m.imports(t, "", 3, map[string]string{"auth/apps/role/insider": "failed...cannot verify", "secret/unchecked": "failed...--force"})
+	m.importsPlain(t, "", 3, "cannot verify")
+	m.importsPlain(t, "--force", 0, "1 copied")
 }
 
 func (m *vaultMove) testChanges(t *testing.T) {

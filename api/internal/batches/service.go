@@ -38,6 +38,8 @@ type Service struct {
 	// Flush is called after a series of such writes.
 	Defers func(method string) bool
 	Flush  func()
+	// BeforeSend, which may be nil, is called before finished writes are reported.
+	BeforeSend func()
 	// Stopping is closed when the node starts to shut down.
 	Stopping <-chan struct{}
 	// SendTimeout is how long results may wait for a client that does not read.

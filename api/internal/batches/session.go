@@ -98,6 +98,9 @@ func (s *session) send(results []*pb.BatchedResult) error {
 	if len(results) == 0 {
 		return nil
 	}
+	if s.service.BeforeSend != nil {
+		s.service.BeforeSend()
+	}
 	aborted := make(chan error, 1)
 	timer := time.AfterFunc(s.service.SendTimeout, func() {
 		err := fault.New(fault.SlowConsumer, "the client did not read for %s", s.service.SendTimeout).

@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/secrets"
+	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
 )
 
@@ -76,6 +77,7 @@ The command lists what would be lost, and then requires --force: services withou
 that name the region, its sidecars, records without a copy, such as keys, secrets and certificates, and the state of the
 Vault, Consul and etcd APIs, such as transit keys, mounts, policies and tokens. Shared tokens, roles and bindings move to
 the new home. Everything else stays here, but the other regions stop sending traffic to the instances of this region.
+A server that does not respond also requires --force, because its sidecars cannot be listed.
 
 --move-data adds the keys, the secrets and the state of those APIs to the same namespaces of the new home. It refuses
 if a name is in use there, or while there are leases. This region stops serving that data when the copy begins.`,
@@ -85,7 +87,7 @@ if a name is in use there, or while there are leases. This region stops serving 
 	}
 	to := cmd.Flags().String("to", "", "the new home, by name or ID")
 	moveData := cmd.Flags().Bool("move-data", false, "also move keys, secrets and the state of the Vault, Consul and etcd APIs")
-	force, o := cmd.Flags().Bool("force", false, "proceed although services or records would be lost"), newOperation(a, cmd)
+	force, o := cmd.Flags().Bool("force", false, "proceed although services or records would be lost, or a server does not respond"), newOperation(a, cmd)
 	o.finish = func(_ *cli.Client, plan, result *pb.MoveProgress) error {
 		result.Placements = plan.GetPlacements()
 		if len(result.GetData()) == 0 && len(plan.GetData()) > 0 { // a region that has begun to leave no longer checks its data
@@ -121,6 +123,10 @@ if a name is in use there, or while there are leases. This region stops serving 
 			}
 			t.Note("only in %s: its audit log, tokens, roles and bindings%s", args[0], except)
 			for _, n := range p.GetRemaining() {
+				if n.GetKind() == adoption.KindSilentServer {
+					t.Note("not checked: %s%s", n.GetReason(), namesText(n))
+					continue
+				}
 				if n.GetReason() != "" {
 					t.Note("fails without %s: %s in %s/%s%s (%s)",
 						args[0], cli.CountText(n.GetCount(), n.GetKind()), n.GetTenant(), n.GetNamespace(), namesText(n), n.GetReason())

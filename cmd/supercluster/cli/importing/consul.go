@@ -52,7 +52,8 @@ SuperCluster, whose HTTP port must be reachable as well. --timeout limits each r
 
 The exit code is 5 if an item failed or would gain access, if an intention that denies calls is not in effect here, if
 --prune needs --force, or if --verify finds a difference or no key under --prefix. It is 3 if Consul reports that its ACLs
-have hidden data.
+have hidden data, or if permissions could not be compared. After an import of ACLs, keys are only written if the ACLs of both
+sides can be read. --force accepts what could not be compared.
 See docs/migration/moving-from-consul.md.`
 
 type consulFlags struct {
@@ -85,7 +86,8 @@ func consulCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&c.options.Prefix, "prefix", "", "copy only the keys that start with this; implies --only kv unless --only is specified")
 	f.BoolVar(&c.options.Overwrite, "overwrite", false, "also replace what was written or deleted here, except for locked keys and the nodes of agents")
 	f.BoolVar(&c.options.Prune, "prune", false, "delete what an earlier import has copied and Consul no longer has")
-	f.BoolVar(&c.options.Force, "force", false, "with --prune, delete even a default deny, or all imported items of a kind")
+	f.BoolVar(&c.options.Force, "force", false,
+		"accept permissions that cannot be compared; with --prune, also delete a default deny, or all imported items of a kind")
 	f.StringVar(&c.options.Assume, "assume", "", "treat the items that fail because their origin is unclear as imported or as local")
 	f.BoolVar(&c.options.DryRun, "dry-run", false, "read, compare and validate everything, but write nothing")
 	f.BoolVar(&c.options.FromSuperCluster, "from-supercluster", false, "accept a source that is another region or namespace of SuperCluster")
@@ -107,9 +109,6 @@ func consulCommand(a *cli.App) *cobra.Command {
 func (c *consulFlags) check(cmd *cobra.Command, parts []string) error {
 	if cmd.Flags().Changed("prefix") && !cmd.Flags().Changed("only") {
 		c.options.Parts = []string{consul.PartKV}
-	}
-	if c.options.Force && !c.options.Prune {
-		return fault.Field("--force", "requires --prune")
 	}
 	if c.options.AnonymousToken && !slices.Contains(c.options.Parts, consul.PartACL) {
 		return fault.Field("--anonymous-token", "requires acl in --only")

@@ -34,7 +34,8 @@ TLS variables. --server, --token and the other global flags refer to SuperCluste
 
 With --logins-to, it also copies the exportable transit keys, the settings of mounts, the policies, and the JWT, Kubernetes
 and AppRole methods with their roles. It compares what each role can do here and in Vault. A role that would gain access
-fails, and is left out or disabled. What the Vault token cannot read is reported as unverified.
+fails, and is left out or disabled. A role also fails if the Vault token cannot read all that restricts it. Once roles
+have been imported, so does every new value, with or without --logins-to. --force accepts what could not be verified.
 
 --verify repeats the comparisons and writes nothing. Its exit code is 5 if anything differs, and 3 if a role is unverified.
 
@@ -64,6 +65,7 @@ func vaultCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&options.Prefix, "prefix", "", "folder to put all secrets in, such as imported/")
 	f.BoolVar(&options.AllVersions, "all-versions", false, "copy every readable version, not only the current one")
 	f.BoolVar(&options.Overwrite, "overwrite", false, "add a version even if the current one was not imported from the same path")
+	f.BoolVar(&options.Force, "force", false, "write values and roles even if their access cannot be compared with that in Vault")
 	f.BoolVar(&options.DryRun, "dry-run", false, "read and compare everything, but write nothing")
 	loginsTo := f.String("logins-to", "",
 		"URL of SuperCluster's Vault API, to also copy policies, login methods, their roles and transit keys")
@@ -74,7 +76,7 @@ func vaultCommand(a *cli.App) *cobra.Command {
 			return fault.Field("--concurrency", "must be between 1 and %d", maxConcurrency)
 		}
 		if options.Verify {
-			if err := cli.RejectFlags(cmd, "cannot be used with --verify, which only compares", "overwrite", "dry-run"); err != nil {
+			if err := cli.RejectFlags(cmd, "cannot be used with --verify, which only compares", "overwrite", "dry-run", "force"); err != nil {
 				return err
 			}
 		}

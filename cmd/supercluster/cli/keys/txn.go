@@ -26,7 +26,7 @@ default) is JSON or YAML:
 The targets are modify_revision, create_revision, version, lease, lock and value. The operators are =, !=, > and <.
 The target value is compared with the "value" field, and the other targets with "number". The operation txn nests
 another transaction. Keys and values are text, or base64 after the YAML tag !!binary. Write a lease ID as 0xID.
-If a comparison is false, the transaction runs "else"; this is not an error, except with --fail-on-else.
+If a comparison is false, the transaction runs "else". The exit code is then 5 if there is no "else", or with --fail-on-else.
 
 A missing or deleted key has modify_revision, create_revision, version and lease 0. Every comparison of its value is
 false, even with !=. An empty range counts as one missing key. For a lock that nobody holds, = is false and != is true.`,
@@ -49,7 +49,7 @@ false, even with !=. An empty range counts as one missing key. For a lock that n
 				t.Note("%s ran, revision %d", ran, r.GetHeader().GetRevision())
 				noteResults(t, "", ops, r.GetResults())
 			})
-			return cmp.Or(err, outcome(r.GetSucceeded()))
+			return cmp.Or(err, outcome(r.GetSucceeded(), len(txn.GetElse()) > 0))
 		})
 	}
 	return cmd
@@ -92,6 +92,9 @@ func noteResults(t *cli.Table, indent string, ops []*pb.KeyOp, results []*pb.Key
 			ran, inner := branch(op.Txn, r.GetSucceeded())
 			t.Note("%stxn: %s ran", indent, ran)
 			noteResults(t, indent+"  ", inner, r.GetResults())
+		}
+		if r.GetTruncated() {
+			t.Note("%s  truncated: the keys have grown too large for the response", indent)
 		}
 		for _, kv := range r.GetKvs() {
 			t.Note("%s  %s, revision %d: %s", indent, n.show(kv.GetKey()), kv.GetModifyRevision(), n.show(kv.GetValue()))

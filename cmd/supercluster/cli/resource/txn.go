@@ -3,7 +3,6 @@ package resource
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +26,7 @@ input by default) is JSON or YAML:
 The targets are modify_revision, create_revision, version and value. The operators are
 =, !=, > and <. The target value is compared with the "value" field, and the other targets with "number".
 The target lock is true if "number" is the fencing token of a current holder of the lock "name"; see docs/guides/locks.md.
-If a comparison is false, the transaction runs "else"; this is not an error, except with --fail-on-else.
+If a comparison is false, the transaction runs "else". The exit code is then 5 if there is no "else", or with --fail-on-else.
 
 A missing or deleted entry has modify_revision, create_revision and version 0. Every comparison of its value is false,
 even with !=. For a lock that nobody holds, = is false and != is true.`,
@@ -61,7 +60,7 @@ even with !=. For a lock that nobody holds, = is false and != is true.`,
 	return cmd
 }
 
-func runTxn(a *cli.App, cmd *cobra.Command, request *pb.TxnRequest, message string, outcome func(bool) error) error {
+func runTxn(a *cli.App, cmd *cobra.Command, request *pb.TxnRequest, message string, outcome func(succeeded, hasElse bool) error) error {
 	if err := cmp.Or(checkFilePlace(cmd, request.GetTenant(), request.GetNamespace()), agrees(cmd, cli.RequestIDFlag, request.GetOptions().GetRequestId())); err != nil {
 		return err
 	}
@@ -80,11 +79,7 @@ func runTxn(a *cli.App, cmd *cobra.Command, request *pb.TxnRequest, message stri
 		for _, w := range r.GetWarnings() {
 			a.Remark("warning: %s", w)
 		}
-		fenced := slices.ContainsFunc(request.GetCompare(), func(c *pb.Compare) bool { return c.GetTarget() == pb.Compare_TARGET_LOCK })
-		if fenced && !r.GetSucceeded() && len(request.GetElse()) == 0 && !cmd.Flags().Changed("fail-on-else") {
-			a.Remark("warning: nothing was written, and the lock may have been lost; use --fail-on-else to make this an error")
-		}
-		return cmp.Or(a.Print(r, func(t *cli.Table) { txnTable(t, request, r) }), outcome(r.GetSucceeded()))
+		return cmp.Or(a.Print(r, func(t *cli.Table) { txnTable(t, request, r) }), outcome(r.GetSucceeded(), len(request.GetElse()) > 0))
 	})
 }
 

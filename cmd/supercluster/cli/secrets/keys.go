@@ -74,8 +74,9 @@ func rekeyCommand(a *cli.App) *cobra.Command {
 change, and secrets can be read and written throughout.
 
 With --master, create a new master key, encrypted by the configured secrets.key or KMS, and encrypt the keys of all tenants,
-certificates and webhook secrets again. Every live node must be able to decrypt the new key. This also replaces the key with
+certificates and webhook secrets again. Every node must be able to decrypt the new key. This also replaces the key with
 which the region receives secrets, and completes a change of the key file or the KMS; see docs/operations/secret-keys.md.
+It fails if a node is down, or if a region that sends secrets to this one does not confirm the new key, unless --force is given.
 
 The command waits until the rotation is finished; --timeout applies to each step. If it is interrupted, run it again: it
 continues the same rotation.`,
@@ -83,14 +84,18 @@ continues the same rotation.`,
 		Args:    cli.Args(0, 0),
 	}
 	master := cmd.Flags().Bool("master", false, "rotate the master key of the region")
+	force := cmd.Flags().Bool("force", false, "with --master, proceed although a node is down or a region has not confirmed the new key")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *force && !*master {
+			return fault.Field("--force", "requires --master")
+		}
 		if *master {
 			if err := cli.RejectFlags(cmd, "cannot be combined with --master, which applies to the whole region", "tenant"); err != nil {
 				return err
 			}
 		}
 		return a.Connect(func(c *cli.Client) error {
-			req, subject := &pb.RekeyRequest{Master: true}, "the master key"
+			req, subject := &pb.RekeyRequest{Master: true, Force: *force}, "the master key"
 			if !*master {
 				req, subject = &pb.RekeyRequest{Tenant: c.Tenant}, "the key of tenant "+cmp.Or(c.Tenant, registry.DefaultTenant)
 			}
