@@ -19,7 +19,7 @@ import (
 )
 
 // confirmWait is how long one call of AwaitKey waits for the homes.
-const confirmWait = 2 * time.Second
+const confirmWait = 4 * time.Second
 
 // sender is a peer that sends secrets or certificates to this region.
 type sender struct {
@@ -41,7 +41,7 @@ func (r *Runner) AwaitKey(ctx context.Context) error {
 	if err := leader.Ask(ctx, 2*confirmWait, 0, &emptypb.Empty{}, &unconfirmed); err != nil || unconfirmed.GetValue() == "" {
 		return err
 	}
-	return fault.New(fault.Unavailable, "these regions may still encrypt secrets for the old key: %s", unconfirmed.GetValue()).
+	return fault.New(fault.Conflict, "these regions may still encrypt secrets for the old key: %s", unconfirmed.GetValue()).
 		WithHint("repeat the command when `supercluster federation links` shows a direct link to each, or finish without them with --force")
 }
 
