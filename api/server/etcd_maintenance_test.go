@@ -198,7 +198,8 @@ func TestEtcdSnapshot_HasTheUsersOnlyForRoot(t *testing.T) {
 	if !errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
 		t.Errorf("while authentication is enabled, a snapshot without the users returns %v", err)
 	}
-	for caller, want := range map[string]string{"saved/" + w.tokens["admin"]: "[1] [app] a-b true", "default/" + w.tokens["keys"]: "[] [] - false"} {
+	files := map[string]string{"saved/" + w.tokens["admin"]: "[1] [app] a-b true", "default/" + w.tokens["keys"]: "[] [] - false"}
+	for caller, want := range files {
 		c := w.etcdAs(t, "shop/"+caller)
 		stream := succeeds(c.Snapshot(t.Context()))(t)
 		file, path := succeeds(io.ReadAll(stream))(t), filepath.Join(t.TempDir(), "db")

@@ -87,7 +87,8 @@ if a name is in use there, or while there are leases. This region stops serving 
 	}
 	to := cmd.Flags().String("to", "", "the new home, by name or ID")
 	moveData := cmd.Flags().Bool("move-data", false, "also move keys, secrets and the state of the Vault, Consul and etcd APIs")
-	force, o := cmd.Flags().Bool("force", false, "proceed although services or records would be lost, or a server does not respond"), newOperation(a, cmd)
+	force := cmd.Flags().Bool("force", false, "proceed although services or records would be lost, or a server does not respond")
+	o := newOperation(a, cmd)
 	o.finish = func(_ *cli.Client, plan, result *pb.MoveProgress) error {
 		result.Placements = plan.GetPlacements()
 		if len(result.GetData()) == 0 && len(plan.GetData()) > 0 { // a region that has begun to leave no longer checks its data
