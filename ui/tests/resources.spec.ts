@@ -95,7 +95,7 @@ test("every kind can be opened and saved unchanged, which keeps its write-only f
       };
       const { document, name, tenant } = await parse(filled(kind.example));
       await call(dev, "PUT", "/resources", { resource: document.resource });
-      const path = `/resources/${kind.name}/${encodeURIComponent(name)}?tenant=${tenant}`;
+      const path = `/resources/${kind.name}/${encodeURIComponent(name)}${tenant && `?tenant=${tenant}`}`;
       const read = async () => {
         const { resource } = await call(dev, "GET", path);
         return (await call(dev, "POST", "/document-format", { resources: [resource] })).texts[0];
