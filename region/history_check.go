@@ -153,6 +153,10 @@ func (c *historyCheck) checkMemory(ctx context.Context, p *parts, name string, o
 		}
 		return err
 	case theirs.Forgot(own):
+		// Old copies have formed a majority without this replica. Its host keeps it, and joins them with a new one.
+		if c.r.cfg.Group != nil && theirs.Serving && !own.Serving {
+			c.r.members.end(fault.Wrap(fault.Corrupt, node.ErrOthersRolledBack, "node %q has forgotten one of its starts", name))
+		}
 		return fault.New(fault.Denied, "the data directory of node %q is older than the state that the node acknowledged", name).
 			WithHint("recover its latest data directory, or run `supercluster members replace %s`", name)
 	case theirs.Stage == roster.StageUpgraded && theirs.ID == "":

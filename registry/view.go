@@ -53,6 +53,8 @@ type View struct {
 	instances   int
 	holds       int
 	policy      *rbac.Policy
+	// moved is sorted by the IDs of the namespaces, and is replaced with each change.
+	moved []Moved
 }
 
 // contents is what one namespace holds. Its key is zero while the namespace or its tenant has no record.

@@ -3,6 +3,7 @@ package registry
 import (
 	"encoding/hex"
 	"slices"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -89,4 +90,37 @@ func HasSurvival(current, wanted *pb.Namespace) bool {
 	}
 	return survives && wanted.GetWitness() == current.GetWitness() &&
 		slices.Equal(slices.Sorted(slices.Values(wanted.GetRegions())), current.GetRegions())
+}
+
+// CheckSurviveNode fails unless a request may take a namespace out of its group.
+func CheckSurviveNode(req *pb.SetSurvivalRequest) error {
+	if req.GetAllowSurviveNode() {
+		return nil
+	}
+	name := NamespaceOf(req.GetTenant(), req.GetNamespace()).Namespace
+	return fault.New(fault.Conflict, "namespace %q has `survive: region`, and with `survive: node` only one region would keep its keys, "+
+		"secrets and logins", name).WithHint("if the document is outdated, correct it; otherwise use `apply --allow-survive-node` or " +
+		"`namespace federate --survive node` with the current CLI, or allow_survive_node in the API")
+}
+
+// CheckMemberChange fails unless a request may change the members of a group from those of one namespace to those of another.
+func CheckMemberChange(req *pb.SetSurvivalRequest, before, after *pb.Namespace) error {
+	if req.GetAllowMemberChange() {
+		return nil
+	}
+	return fault.New(fault.Conflict, "the group has %s, and changing that to %s would affect all its namespaces",
+		DescribeMembers(before), DescribeMembers(after)).WithHint("if the document is outdated, correct it; otherwise use " +
+		"`apply --allow-member-change` or `namespace federate --survive region` with the current CLI, or allow_member_change in the API")
+}
+
+// DescribeMembers returns the regions and the witness of a namespace as a document has them.
+func DescribeMembers(n *pb.Namespace) string {
+	regions, witness := "`regions: ["+strings.Join(slices.Sorted(slices.Values(n.GetRegions())), ", ")+"]`", "`witness: "+n.GetWitness()+"`"
+	switch {
+	case len(n.GetRegions()) == 0:
+		return witness
+	case n.GetWitness() == "":
+		return regions + " without a witness"
+	}
+	return regions + " and " + witness
 }

@@ -347,7 +347,7 @@ var shownSettings = Shown{
 			s.changeAddresses(pin.Slot.Tenant()).Pin(pin)
 			return true
 		}
-		if s.setHold(r.Key.Name, r.Attributes.Flags) {
+		if s.setHold(r.Key.Name, r.Attributes.Flags) || s.setMoved(r.Key.Name, r) {
 			return true
 		}
 		if r.Key != DrainKey {
@@ -358,6 +358,7 @@ var shownSettings = Shown{
 	},
 	func(s *step, k record.Key, revision uint64) {
 		s.setHold(k.Name, 0)
+		s.setMoved(k.Name, nil)
 		if at, ok := vip.PinnedSlot(k.Name); ok {
 			s.changeAddresses(at.Tenant()).Unpin(at)
 		}

@@ -20,11 +20,11 @@ import (
 // Current returns the view that this node has now.
 func (r *Reads) Current() *registry.View { return r.cfg.Views.View() }
 
-// InGroup reports whether the keys of a namespace are not in this region's store: it holds the namespace, or the home
-// is a group. It reads no store.
+// InGroup reports whether the keys of a namespace are not in this region's store: it holds the namespace, the home
+// is a group, or they have left the group for another region. It reads no store.
 func (r *Reads) InGroup(in registry.NamespaceKey) bool {
 	v := r.Current()
-	if v.Hold(in) != 0 {
+	if v.Hold(in) != 0 || v.MovedTo(in) != "" {
 		return true
 	}
 	if r.cfg.Homes == nil || !v.PeersWithGroup() {

@@ -19,14 +19,14 @@ const (
 
 // group checks the group that stores the surviving namespaces, if the region hosts one.
 func (s *Survey) group(c *Check) {
-	g := s.Federation.GetGroup()
-	if g == nil {
-		return
-	}
 	for _, p := range s.Federation.GetProblems() {
 		if strings.HasPrefix(p.GetCode(), groupProblemPrefix) {
 			addProblem(c, p, "")
 		}
+	}
+	g := s.Federation.GetGroup()
+	if g == nil { // a former member can still have a kept replica
+		return
 	}
 	for _, n := range s.Nodes {
 		hosting, reported := n.gauge(groupHosting)

@@ -1355,6 +1355,33 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/federation/destroy-replica:
+        post:
+            tags:
+                - MoveService
+            description: |-
+                DestroyKeptReplica deletes a replica that a server has kept because the group has lost some of its writes.
+                 It ends the problem `survival-lost-writes`.
+            operationId: MoveService_DestroyKeptReplica
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/DestroyKeptReplicaRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/DestroyKeptReplicaResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/federation/imports:
         post:
             tags:
@@ -1746,6 +1773,33 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/ListQuarantineResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/federation/release-namespace:
+        post:
+            tags:
+                - MoveService
+            description: |-
+                ReleaseNamespace lets this region begin an empty store for a namespace whose data has left the group
+                 for another region. Until then, this region rejects requests for that data.
+            operationId: MoveService_ReleaseNamespace
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/ReleaseNamespaceRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ReleaseNamespaceResponse'
                 default:
                     description: Default error response
                     content:
@@ -9473,6 +9527,28 @@ components:
             properties:
                 header:
                     $ref: '#/components/schemas/WriteHeader'
+        DestroyKeptReplicaRequest:
+            type: object
+            properties:
+                id:
+                    type: string
+                    description: The number in the name of the replica's directory.
+                dry_run:
+                    type: boolean
+                    description: Finds the replica and changes nothing.
+        DestroyKeptReplicaResponse:
+            type: object
+            properties:
+                region:
+                    type: string
+                    description: The region and the server that have the replica, and its directory there.
+                node:
+                    type: string
+                directory:
+                    type: string
+                pending:
+                    type: boolean
+                    description: Set if that server has not deleted the directory yet. It does so when it next reaches the group.
         DiagnoseResponse:
             type: object
             properties:
@@ -14942,8 +15018,9 @@ components:
                     type: integer
                     description: |-
                         The largest failure that costs no write and needs no operator. With `region`, a group of
-                         regions stores the namespace. `supercluster apply` changes the setting with `SetSurvival`;
-                         other calls accept only its current value. Responses omit `node`. Requires feature level 8.
+                         regions stores the namespace. `supercluster apply` changes the setting with `SetSurvival`, and
+                         needs `--allow-survive-node` to turn it off. Other calls accept only its current value.
+                         Responses omit `node`. Requires feature level 8.
                          Default: no change.
                     format: enum
                 regions:
@@ -14953,7 +15030,7 @@ components:
                     description: |-
                         With `survive: region`, the regions that store the namespace, apart from the witness.
                          Default: those of the existing group, or else the members of the tenant.
-                         For a namespace that survives already, other regions or another witness change the members of its group.
+                         All namespaces share the members of the group, so `apply` changes them only with `--allow-member-change`.
                          Limit: at most 8.
                 witness:
                     type: string
@@ -16940,6 +17017,22 @@ components:
                 released:
                     type: boolean
                     description: False if the lease neither held the lock nor waited for it.
+        ReleaseNamespaceRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                dry_run:
+                    type: boolean
+                    description: Runs the checks and changes nothing.
+        ReleaseNamespaceResponse:
+            type: object
+            properties:
+                home:
+                    type: string
+                    description: The region that has the data. It is empty if this region did not reject the namespace.
         RemovalGuard:
             type: object
             properties:
@@ -19020,6 +19113,12 @@ components:
                 id:
                     type: string
                     description: The `id` of the previous response. The call then only waits for that change.
+                allow_member_change:
+                    type: boolean
+                    description: Without this, the call fails if it would change the members of a group that is in use.
+                allow_survive_node:
+                    type: boolean
+                    description: Without this, the call fails if it would take the namespace out of its group.
         SetSurvivalResponse:
             type: object
             properties:

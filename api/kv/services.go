@@ -59,7 +59,9 @@ type scoped interface {
 func (p Parts) space(ctx context.Context, req scoped) keyspace.Space {
 	call := core.CallFrom(ctx)
 	space := p.Keys.Space(call.Caller, req.GetTenant(), req.GetNamespace())
-	if call.Visitor != nil { // the namespace may have left its group since the call was admitted
+	// The namespace may have left its group since the call was admitted.
+	ns := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
+	if call.Visitor != nil && !p.Core.Reads.Current().HasDataFor(ns, call.Visitor.Region) {
 		return space.OnlyInGroup(failover.Refuse(call.Visitor.Region, "this call cannot fail over to another region"))
 	}
 	return space

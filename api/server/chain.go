@@ -114,7 +114,7 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 			return nil
 		}
 		c.shared.DigestRequest()
-		if c.namespace, c.routed = routedNamespace(c.row, req); c.routed && (c.shared.Visitor != nil || s.core.Reads.InGroup(c.namespace)) {
+		if c.namespace, c.routed = s.route(c.row, req); c.routed && (c.shared.Visitor != nil || s.core.Reads.InGroup(c.namespace)) {
 			return errElsewhere
 		}
 		var err error

@@ -182,6 +182,23 @@ func routedNamespace(r *row, request any) (in registry.NamespaceKey, routed bool
 	return registry.NamespaceOf(req.GetTenant(), req.GetNamespace()), true
 }
 
+// route is routedNamespace, but leaves a request to this store if it is about a copy that the region has of a namespace whose data
+// has moved to another region.
+func (s *Server) route(r *row, request any) (in registry.NamespaceKey, routed bool) {
+	in, routed = routedNamespace(r, request)
+	v := s.cfg.Views.View()
+	if !routed || v.MovedTo(in) == "" {
+		return in, routed
+	}
+	kind, _ := r.Kind.(record.Kind)
+	if req, ok := request.(interface{ GetKind() string }); ok {
+		kind, _ = registry.ResourceKind(req.GetKind())
+	}
+	_, mounts := request.(*pb.MountSecretsRequest)
+	req, named := request.(interface{ GetName() string })
+	return in, mounts || !named || !v.HasOwn(kind, in, req.GetName())
+}
+
 // inItsStore runs a decoded call in the store that has its namespace, once the data is there.
 func (u *unaryMethod) inItsStore(ctx context.Context, s *Server, c *call) (resp any, err error) {
 	err = core.WhileMoving(ctx, func() error {
@@ -191,7 +208,7 @@ func (u *unaryMethod) inItsStore(ctx context.Context, s *Server, c *call) (resp 
 				return err
 			}
 		}
-		if v := c.shared.Visitor; other == s && c.routed && v != nil {
+		if v := c.shared.Visitor; other == s && c.routed && v != nil && !s.cfg.Views.View().HasDataFor(c.namespace, v.Region) {
 			return failover.Refuse(v.Region, "the namespace has left the group, so this call cannot fail over to another region")
 		}
 		if other == s {

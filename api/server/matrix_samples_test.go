@@ -230,6 +230,8 @@ var samples = []sample{
 	{"MoveService/AdoptRegion", `{"region":"dc9"}`, "admin region"},
 	{"MoveService/RetireRegion", `{"region":"dc9","to":"dc2"}`, "admin region"},
 	{"MoveService/SetSurvival", `{` + inTenant + `,"survive":"SURVIVE_REGION","dry_run":true}`, "admin region"},
+	{"MoveService/ReleaseNamespace", `{` + inTenant + `,"dry_run":true}`, "put placement"},
+	{"MoveService/DestroyKeptReplica", `{"id":"1","dry_run":true}`, "admin region"},
 	{"AdoptionService/ListSuperseded", `{` + inTenant + `}`, "list placement"},
 	{"AdoptionService/DiscardSuperseded", `{` + inTenant + `}`, "delete placement"},
 

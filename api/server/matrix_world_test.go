@@ -81,6 +81,14 @@ func (noChange) Set(context.Context, *pb.SetSurvivalRequest, string) (*pb.SetSur
 	return &pb.SetSurvivalResponse{}, nil
 }
 
+func (noChange) Release(context.Context, *pb.ReleaseNamespaceRequest, string) (*pb.ReleaseNamespaceResponse, error) {
+	return &pb.ReleaseNamespaceResponse{}, nil
+}
+
+func (noChange) DestroyKept(context.Context, *pb.DestroyKeptReplicaRequest, string) (*pb.DestroyKeptReplicaResponse, error) {
+	return &pb.DestroyKeptReplicaResponse{}, nil
+}
+
 // serveProxies registers and runs the services that Envoy calls.
 func (w *world) serveProxies(t *testing.T) {
 	ads := xds.New(xds.Config{Views: w.views, Region: "dc1", Node: "n1", Limits: xds.Limits{NewStreams: 1e6}})

@@ -2,11 +2,13 @@ package subscribe
 
 import (
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry"
 	"supercluster/registry/secretspec"
 )
 
@@ -30,5 +32,17 @@ func (s *subscription) checkSecrets() error {
 	if !s.secrets {
 		return nil
 	}
+	if v := s.cfg.Views.View(); v.MovedTo(s.namespace) != "" && !s.hasCopies(v) {
+		_, err := s.cfg.Core.StoreOf(s.namespace)
+		return err
+	}
 	return s.cfg.Core.CheckMirror(s.namespace)
+}
+
+// hasCopies reports whether all secrets of the stream are named, and are in the store of this region.
+func (s *subscription) hasCopies(v *registry.View) bool {
+	missing := func(n name) bool { return !v.HasOwn(record.KindSecret, s.namespace, n.stored) }
+	return !slices.ContainsFunc(s.targets, func(t *target) bool {
+		return t.kind == record.KindSecret && (len(t.names) == 0 || slices.ContainsFunc(t.names, missing))
+	})
 }

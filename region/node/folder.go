@@ -35,6 +35,8 @@ const (
 	auditName = "audit"
 	// GroupName is the directory with the server's replicas of a group, which outlive a restore of its region.
 	GroupName = "group"
+	// KeptName is the file that marks a replica of a group as having writes which the group may have lost.
+	KeptName = "kept.json"
 	// socketName is the admin socket, which a server that crashed leaves behind.
 	socketName = "admin.sock"
 

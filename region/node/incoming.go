@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"sync/atomic"
 
 	"github.com/lni/dragonboat/v4"
@@ -84,9 +85,12 @@ func (in *incoming) checkEntries(log dragonboat.ReadonlyLogReader, m *pb.Message
 	if own, err := log.Term(index); err != nil || own == 0 || own == theirs {
 		return nil // an entry that was compacted cannot be compared
 	}
-	return fault.New(fault.Corrupt, "the leader is missing entry %d, which this node has committed: the data directories of other nodes are older than the state that they acknowledged", index).
+	return fault.Wrap(fault.Corrupt, ErrOthersRolledBack, "the leader is missing entry %d, which this node has committed", index).
 		WithHint("keep data directory %s, which contains writes that the other nodes have lost, and see docs/operations/runbook.md, \"Nodes have different histories\"", in.dir)
 }
+
+// ErrOthersRolledBack is the cause of a failure after which this node may have the last copy of acknowledged writes.
+var ErrOthersRolledBack = errors.New("the data directories of other nodes are older than the state that they acknowledged")
 
 // OlderFolderHint is the advice for a node whose data folder is older than what it acknowledged.
 const OlderFolderHint = "if the directory was restored from a copy or disk image, recover the latest directory; otherwise " + replaceHint

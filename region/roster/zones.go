@@ -54,11 +54,12 @@ func (r *Roster) Enter(name, address, claim string, zones Zones) error {
 }
 
 // CheckSuccessor fails if the group needs the voter of a name. Nodes stop talking to it as soon as its successor has entered,
-// so the others must be able to remove it without its vote.
+// so the others must be able to remove it without its vote. Responding is not enough, because a voter whose log the others have lost is
+// about to stop.
 func (r *Roster) CheckSuccessor(name string, reports Reports) error {
 	voters := r.Voters()
 	others := slices.DeleteFunc(slices.Clone(voters), func(v Member) bool {
-		return v.Name == name || v.Leaving || !reports[v.Replica].Answers
+		return v.Name == name || v.Leaving || !reports[v.Replica].UpToDate
 	})
 	if len(others) <= len(voters)/2 {
 		return fault.New(fault.Unavailable, "only %d of the %d voters would remain without %s", len(others), len(voters), name)

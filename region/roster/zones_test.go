@@ -214,6 +214,11 @@ func TestCheckSuccessor_KeepsAMajority(t *testing.T) {
 	if err := s.CheckSuccessor(second, s.reports()); err != nil {
 		t.Errorf("after %s was replaced: %v", first, err)
 	}
+	lagging := s.reports()
+	lagging[s.Named(first).Replica] = Report{Answers: true}
+	if err := s.CheckSuccessor(second, lagging); !fault.Is(err, fault.Unavailable) {
+		t.Errorf("while %s responds, but is not up to date: %v", first, err)
+	}
 	s.down[first] = true
 	if err := s.CheckSuccessor(second, s.reports()); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("while %s is down: %v", first, err)

@@ -34,7 +34,7 @@ func TestSurvival_RestoreLeavesAReturnedNamespaceAlone(t *testing.T) {
 	dc1.restoreAndUnfence(file)
 	dc1.succeeds(returnToDC1)
 	dc1.succeeds("kv put k regional")
-	dc2.shows("secret get db", "there is no secret")
+	dc2.shows("secret get db --timeout 1s", "has moved to region dc1")
 	dc1.succeeds(enableSurvival)
 	dc2.shows("secret get db --field v", "new")
 }

@@ -137,6 +137,7 @@ func TestSurvival_DataMovesAndOutlivesItsRegion(t *testing.T) {
 
 	dc1.succeeds(returnToDC2)
 	dc2.has(b)
+	dc1.succeeds("namespace release default")
 	dc1.awaitVault(b.token, "GET team/data/db", "", "403")
 	dc1.shows("secret get native", "there is no secret")
 	dc1.succeeds("secret put native password=regional")

@@ -59,7 +59,7 @@ func etcdStreamsEnd(t *testing.T, c *clientv3.Client) (ended func()) {
 	importOK(watch.Recv())
 	alive := importOK(etcdserverpb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(ctx))
 	renew := func() error {
-		importOK(0, alive.Send(&etcdserverpb.LeaseKeepAliveRequest{ID: 7}))
+		_ = alive.Send(&etcdserverpb.LeaseKeepAliveRequest{ID: 7}) // if the stream has ended, Recv says why
 		_, err := alive.Recv()
 		return err
 	}
@@ -133,7 +133,7 @@ func TestSurvival_EtcdIsOneCluster(t *testing.T) {
 	ended = etcdStreamsEnd(t, two)
 	all[0].do(disableSurvival)
 	ended()
-	all[1].succeeds("kv list")
+	all[1].succeeds("namespace release default")
 	if h := importOK(two.Put(ctx, "k", "back")).Header; h.GetClusterId() != regional.GetClusterId() || h.GetRevision() <= last {
 		t.Errorf("the header is %v after revision %d of the group", h, last)
 	}

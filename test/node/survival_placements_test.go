@@ -253,7 +253,7 @@ func TestSurvival_NamespaceDocumentAndLateMember(t *testing.T) {
 
 	dc1.succeeds("namespace federate default --survive region") // a second tenant
 	dc2.succeeds("kv put k 1")
-	dc2.checkInput("{kind: namespace, name: prod, survive: node}", "apply -t shop -f -", true, "no longer survives")
+	dc2.checkInput("{kind: namespace, name: prod, survive: node}", "apply -t shop -f - --allow-survive-node", true, "no longer survives")
 	dc2.omits("get namespace prod -t shop -o yaml", "SURVIVE_REGION")
 	dc2.shows("config get late -t shop -n prod", "1")
 }

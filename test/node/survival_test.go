@@ -158,7 +158,7 @@ func TestSurvival_ChecksAndTurningItOff(t *testing.T) {
 	all[1].shows("config get c", "outside")
 	all[1].shows("kv get k", "1")
 	all[1].succeeds("kv put k regional")
-	all[0].rejects("kv get k", "not")
+	all[0].rejects("kv get k --timeout 2s", "has moved to region dc2")
 	all[0].shows("config put c 2", "of region dc2")
 
 	all[1].do(enableSurvival)

@@ -48,7 +48,12 @@ type Survival interface {
 	// Set works on a request for a short time, and returns its progress. Only the leader can call it. Without a setting, the
 	// request only chooses the preferred region of a surviving namespace.
 	Set(ctx context.Context, req *pb.SetSurvivalRequest, principal string) (*pb.SetSurvivalResponse, error)
+	// Release and DestroyKept serve ReleaseNamespace and DestroyKeptReplica on any node.
+	Release(ctx context.Context, req *pb.ReleaseNamespaceRequest, principal string) (*pb.ReleaseNamespaceResponse, error)
+	DestroyKept(ctx context.Context, req *pb.DestroyKeptReplicaRequest, principal string) (*pb.DestroyKeptReplicaResponse, error)
 }
+
+var errNoSurvival = fault.New(fault.Unsupported, "this server cannot take part in a group")
 
 // Describe returns the service with its routes and authorization rows.
 func (s *Service) Describe() rpc.Service {
@@ -60,6 +65,8 @@ func (s *Service) Describe() rpc.Service {
 			rpc.Row("AdoptRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
 			rpc.Row("RetireRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
 			rpc.Row("SetSurvival", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+			rpc.Row("ReleaseNamespace", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("DestroyKeptReplica", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
 		},
 	}
 }
@@ -125,12 +132,34 @@ func (s *Service) SetSurvival(ctx context.Context, req *pb.SetSurvivalRequest) (
 		return nil, err
 	}
 	if s.Survival == nil {
-		return nil, fault.New(fault.Unsupported, "this server cannot take part in a group")
+		return nil, errNoSurvival
 	}
 	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err
 	}
 	return s.Survival.Set(ctx, req, c.Principal.Name)
+}
+
+// ReleaseNamespace lets this region begin an empty store for a namespace.
+func (s *Service) ReleaseNamespace(ctx context.Context, req *pb.ReleaseNamespaceRequest) (*pb.ReleaseNamespaceResponse, error) {
+	if _, err := s.Namespace(ctx, access.VerbPut, registry.NamespaceOf(req.GetTenant(), req.GetNamespace()), ""); err != nil {
+		return nil, err
+	}
+	if s.Survival == nil {
+		return nil, errNoSurvival
+	}
+	return s.Survival.Release(ctx, req, core.CallFrom(ctx).Principal.Name)
+}
+
+// DestroyKeptReplica deletes a replica with writes that the group has lost.
+func (s *Service) DestroyKeptReplica(ctx context.Context, req *pb.DestroyKeptReplicaRequest) (*pb.DestroyKeptReplicaResponse, error) {
+	if err := s.Decide(ctx, access.Request{Verb: access.VerbAdmin, Kind: access.KindRegion}); err != nil {
+		return nil, err
+	}
+	if s.Survival == nil {
+		return nil, errNoSurvival
+	}
+	return s.Survival.DestroyKept(ctx, req, core.CallFrom(ctx).Principal.Name)
 }
 
 // AdoptRegion takes over a lost region.

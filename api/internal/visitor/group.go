@@ -79,15 +79,24 @@ func (v *Visit) checkSubscription(r *pb.SubscribeRequest, ns registry.NamespaceK
 // group, it is true only for the region's own clients, which must look elsewhere.
 func (v *Visit) sharesKeys(ns registry.NamespaceKey) bool {
 	group, self := v.groupOf(ns)
-	return group != nil && (slices.Contains(group.GetMembers(), self) || !v.foreign()) &&
+	return (group != nil && (slices.Contains(group.GetMembers(), self) || !v.foreign()) || v.sharesMoved(ns)) &&
 		(allowsAny(v.principal, ns, record.KindKV) || allowsAny(v.principal, ns, access.KindLease))
 }
 
 // sharesSecrets is sharesKeys for secrets and certificates. A witness counts as outside the group.
 func (v *Visit) sharesSecrets(ns registry.NamespaceKey) bool {
 	group, self := v.groupOf(ns)
-	return group != nil && (registry.HoldsKeys(group, self) || !v.foreign()) &&
+	return (group != nil && (registry.HoldsKeys(group, self) || !v.foreign()) || v.sharesMoved(ns)) &&
 		allowsAny(v.principal, ns, record.KindSecret, record.KindCertificate)
+}
+
+// sharesMoved reports whether the data of a namespace has left the group, and the client's region rejects it in favor of this one.
+// For the region's own clients, it reports whether they must look elsewhere.
+func (v *Visit) sharesMoved(ns registry.NamespaceKey) bool {
+	if v.foreign() {
+		return v.guard.View().HasDataFor(ns, v.Visitor.Region)
+	}
+	return v.guard.View().MovedTo(ns) != ""
 }
 
 // groupOf returns the group that stores a namespace if it does so for the client's region too, and the ID of this region.

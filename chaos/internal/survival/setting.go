@@ -29,7 +29,7 @@ func (w *world) set(ctx context.Context, survive pb.Survive) error {
 
 // setAt changes the setting of the second namespace. It repeats the command after an error, as the documentation says.
 func (w *world) setAt(ctx context.Context, at *member, survive pb.Survive) error {
-	req := &pb.SetSurvivalRequest{Namespace: movingStore, Survive: survive, Home: at.Name}
+	req := &pb.SetSurvivalRequest{Namespace: movingStore, Survive: survive, Home: at.Name, AllowSurviveNode: true}
 	return await(ctx, recoverWithin, survive.String(), func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -334,6 +335,25 @@ func TestPrepare_DataAtTheRoot(t *testing.T) {
 	for _, kept := range []string{"data.scbackup", "data.previous/raft", "data.previous/identity.json"} {
 		_, err := os.Stat(filepath.Join(mountPoint, kept))
 		w.check(err)
+	}
+}
+
+func TestSetAside_DeletesOnlyTheDataOfARemovedMember(t *testing.T) {
+	for _, tt := range []struct {
+		identity, file string
+		stays          bool
+	}{
+		{`{"removed":true}`, "raft/log", false},
+		{`{"started":true}`, "raft/log", true},
+		{`{"removed":true}`, "group/id/replica-1/" + keptFile, true},
+	} {
+		w, v := newWorld(t), volume(filepath.Join(t.TempDir(), "data"))
+		w.check(os.Mkdir(v.base(), 0o700))
+		w.check(os.CopyFS(v.previous(), fstest.MapFS{identityFile: {Data: []byte(tt.identity)}, tt.file: {}}))
+		w.check(v.setAside())
+		if left, _ := filepath.Glob(v.previous() + "-*/" + tt.file); (len(left) == 1) != tt.stays {
+			t.Errorf("%+v: found %v", tt, left)
+		}
 	}
 }
 

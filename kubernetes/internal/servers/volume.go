@@ -10,12 +10,17 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/region/roster"
 )
 
-const identityFile = "identity.json"
+// These files belong to region/node.
+const (
+	identityFile = "identity.json"
+	keptFile     = "kept.json"
+)
 
 // mountPoint is where the chart mounts the claim. Tests change it.
 var mountPoint = "/var/lib/supercluster"
@@ -100,9 +105,24 @@ func (v volume) markUsed() (err error) {
 	return err
 }
 
-// setAside empties the volume. Only the latest data directory is kept.
+// clearPrevious frees the name of the previous data directory. It deletes only that of a member which its region has removed. One
+// of an abandoned history, or with a kept replica of the group, can have the last copy of writes, so it gets another name.
+func (v volume) clearPrevious() error {
+	if _, err := os.Lstat(v.previous()); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	id, err := volume(v.previous()).identity()
+	kept, _ := fs.Glob(os.DirFS(v.previous()), "group/*/*/"+keptFile) // the patterns are valid
+	restored, _ := fs.Glob(os.DirFS(v.previous()), "group/*/history-*/*/"+keptFile)
+	if err == nil && id != nil && id.Removed && len(kept)+len(restored) == 0 {
+		return os.RemoveAll(v.previous())
+	}
+	return atomicfile.Rename(v.previous(), fmt.Sprintf("%s-%d", v.previous(), time.Now().UnixNano()))
+}
+
+// setAside empties the volume.
 func (v volume) setAside() error {
-	if err := os.RemoveAll(v.previous()); err != nil {
+	if err := v.clearPrevious(); err != nil {
 		return err
 	}
 	if v.dir() == v.base() {

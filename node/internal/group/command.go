@@ -247,8 +247,8 @@ func (c *command) disable(ctx context.Context) error {
 		c.resp.Home = c.home.Name
 		return err
 	}
-	if notServing != nil {
-		return notServing
+	if err := cmp.Or(registry.CheckSurviveNode(c.req), notServing); err != nil {
+		return err
 	}
 	if !inGroup && c.target != "" && c.target != idText(c.home.Region) {
 		return fault.Field("home", "the namespace has not left region %s yet", c.home.Name)

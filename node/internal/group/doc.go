@@ -14,11 +14,12 @@
 //	   the group has said that it does not serve the namespace
 //	I3 a failing replica, or a group without a leader, does not stop its host
 //	I4 the files of a replica are deleted only after its successor has caught up, the group has been removed, or the region
-//	   has left it
+//	   has left it; one with writes that the group is known to have lost is deleted only by an operator
 //	I5 only a restore begins another history; a replica talks to none of another history, and stops when it learns of a later one
 //	I6 a store deletes the data of a namespace only after the setting says that the other one has proved that it serves it
 //	I7 the witness never gets a root key, and a root key is used only after two members have stored it
 //	I8 the group's document has its members; the replicas of a leaving region are removed only after each member has a voter
+//	I9 a region that does not get the data of a namespace back from the group rejects it until an operator releases it
 //
 // The methods of Host are safe for concurrent use.
 package group

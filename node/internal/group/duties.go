@@ -327,7 +327,7 @@ func (c *change) giveBack(ctx context.Context) error {
 		if err := c.checkProved(data); err != nil {
 			return err
 		}
-		c.Stored, c.Source, c.Step = false, c.Home, ""
+		c.Stored, c.Returned, c.Source, c.Step = false, true, c.Home, ""
 	case stepFailed:
 		return fault.New(fault.Conflict, "%s", c.Copying)
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
 	"supercluster/region"
-	"supercluster/region/state"
 	"supercluster/secrets/ca"
 )
 
@@ -58,18 +56,18 @@ func (f folder) latestHistory() (int64, error) {
 	return slices.Max(append(all, 0)), err
 }
 
-// removeOldHistories deletes the replicas of all earlier histories but one, which may have writes that the restore has lost.
-func (f folder) removeOldHistories() error {
-	all, err := f.numbered(historyPrefix)
-	kept := false
-	for _, number := range slices.Backward(slices.Insert(all, 0, 0)[:len(all)]) {
+// allReplicas returns the data directories of all histories, by their times.
+func (f folder) allReplicas() (map[int64]string, error) {
+	histories, err := f.numbered(historyPrefix)
+	all := map[int64]string{}
+	for _, number := range append(histories, 0) {
 		replicas, failed := f.history(number).replicas()
-		if kept {
-			failed = f.history(number).removeBefore(math.MaxInt64)
+		err = errors.Join(err, failed)
+		for _, created := range replicas {
+			all[created] = f.history(number).replicaDir(created)
 		}
-		kept, err = kept || len(replicas) > 0, errors.Join(err, failed)
 	}
-	return err
+	return all, err
 }
 
 func (f folder) numbered(prefix string) (all []int64, err error) {
@@ -89,17 +87,6 @@ func (f folder) numbered(prefix string) (all []int64, err error) {
 
 // successor returns the time of a data directory that follows another one, even if the clock has gone back.
 func successor(created int64) int64 { return max(created+1, time.Now().UnixNano()) }
-
-// removeBefore deletes the data directories that a replica has replaced.
-func (f folder) removeBefore(created int64) error {
-	all, err := f.replicas()
-	for _, other := range all {
-		if other < created {
-			err = errors.Join(err, os.RemoveAll(f.replicaDir(other)))
-		}
-	}
-	return err
-}
 
 // packIdentity encodes the identity files for a server that joins.
 func (f folder) packIdentity() ([]byte, error) {
@@ -134,21 +121,4 @@ func (f folder) unpackIdentity(packed []byte) error {
 func (f folder) sync() error {
 	groups := filepath.Dir(string(f))
 	return errors.Join(atomicfile.Sync(string(f)), atomicfile.Sync(groups), atomicfile.Sync(filepath.Dir(groups)))
-}
-
-// removeFolders deletes the files of the groups that this region has left, or has removed from its peers.
-func (h *Host) removeFolders() {
-	entries, _ := os.ReadDir(h.cfg.Dir) // most servers have no such directory
-	for _, e := range entries {
-		err := read(h.cfg.Region, func(r state.Reader) error {
-			if _, peer, _, err := state.FindRegion(r, idOf(e.Name())); err != nil || !peer.Removed && !h.hasLeft(e.Name()) {
-				return err
-			}
-			defer h.recall()
-			return os.RemoveAll(string(h.folderOf(e.Name())))
-		})
-		if err != nil {
-			h.cfg.Log.Debug("cannot delete the files of a removed group", "group", e.Name(), "error", err)
-		}
-	}
 }

@@ -4,22 +4,15 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
-	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/transfer"
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
-	"supercluster/region/roster"
 	"supercluster/region/state"
 	"supercluster/registry"
 )
@@ -37,6 +30,10 @@ type question struct {
 	Source bool `json:"source,omitempty"`
 	// Home is the epoch of the placement, if that has the group as the home.
 	Home uint64 `json:"home,omitempty"`
+	// Follows is set by a region that begins or ceases to reject the namespace in favor of the one that is asked.
+	Follows *bool `json:"follows,omitempty"`
+	// Commits are the last ones of a replica that a former member is about to delete.
+	Commits []region.LastCommit `json:"commits,omitempty"`
 	// Access and Dependents are the calls of a former member. They have their own answers.
 	Access     json.RawMessage `json:"access,omitempty"`
 	Dependents *dependentsCall `json:"dependents,omitempty"`
@@ -61,6 +58,10 @@ type report struct {
 	Returned bool `json:"returned,omitempty"`
 	// Needed is set by a group that stores the namespace, or may be about to.
 	Needed bool `json:"needed,omitempty"`
+	// Lacks is set by a group that has lost one of the commits of the question.
+	Lacks bool `json:"lacks,omitempty"`
+	// MovedTo is the ID of the region to which a group has given the data back.
+	MovedTo string `json:"moved_to,omitempty"`
 }
 
 func ask(ctx context.Context, f *federation.Federation, peer [16]byte, tenant uint32, q question) (answer report, err error) {
@@ -111,6 +112,9 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 	name, _ := h.cfg.Views.View().TenantName(tenant)
 	_, namespace, ok := h.cfg.Views.View().NamespaceIDs(name, q.Namespace)
 	in := registry.NamespaceOf(name, q.Namespace)
+	if q.Follows != nil {
+		return answer, h.noteFollower(ctx, from, in, *q.Follows)
+	}
 	movable := cmp.Or(checkRollouts(h.cfg.Views.View(), in), checkGateways(h.cfg.Views.View(), in), h.checkLinks(tenant))
 	switch federated := ok && h.cfg.Federation.Homes().Federated(tenant, namespace); {
 	case name != q.Tenant: // keys are found by name, so they would be those of another tenant
@@ -249,131 +253,21 @@ func (r *replica) answer(ctx context.Context, from [16]byte, tenant uint32, payl
 	if err != nil {
 		return nil, err
 	}
+	if len(q.Commits) > 0 {
+		lacks, err := r.store.Lacks(ctx, q.Commits)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(report{Lacks: lacks})
+	}
 	name, _ := r.views.View().TenantName(tenant)
 	if q.Access != nil || q.Dependents != nil {
 		return r.answerFormer(ctx, from, registry.NamespaceOf(name, q.Namespace), q)
 	}
-	needed := all.namespaces[registry.NamespaceOf(name, q.Namespace)].State != stateOff
-	return json.Marshal(report{Needed: needed, Revision: r.store.Freshness().Positions.Data})
-}
-
-// retireAfter is how long a group must have been passed over before a region removes it. A hold for it has ended by then.
-const retireAfter = 30 * time.Second
-
-// tidy releases the holds that no group needs, and removes unused groups and the replicas of former servers. It runs on the
-// leader of the region.
-func (h *Host) tidy(ctx context.Context) {
-	passedOver, unneeded := map[string]time.Time{}, map[record.Hold]time.Time{}
-	for lifecycle.Sleep(ctx, reviewEvery) {
-		if err := errors.Join(h.releaseHolds(ctx, unneeded), h.removeUnused(ctx, passedOver), h.removeFormerServers(ctx)); err != nil {
-			h.cfg.Log.Debug("cannot tidy up after a group; retrying", "error", err)
-		}
+	s := all.namespaces[registry.NamespaceOf(name, q.Namespace)]
+	answer := report{Needed: s.State != stateOff, Revision: r.store.Freshness().Positions.Data}
+	if s.Returned {
+		answer.MovedTo = s.Source
 	}
-}
-
-// resendWithin is how long the new home of a namespace may take to send its certificates, which a mirror serves until then.
-const resendWithin = 3 * time.Second
-
-// releaseHolds is given the times since which the holds of mirrors have not been needed.
-func (h *Host) releaseHolds(ctx context.Context, unneeded map[record.Hold]time.Time) error {
-	holds, err := holdsIn(h.cfg.Region)
-	holds = slices.DeleteFunc(holds, func(hold record.Hold) bool { return hold.Epoch == adoption.RetirementHold })
-	maps.DeleteFunc(unneeded, func(hold record.Hold, _ time.Time) bool { return !slices.Contains(holds, hold) })
-	if err != nil || len(holds) == 0 || h.fence().Fence != record.FenceNone {
-		return err
-	}
-	for _, hold := range holds {
-		err = errors.Join(err, h.release(ctx, hold, unneeded))
-	}
-	return err
-}
-
-func (h *Host) release(ctx context.Context, hold record.Hold, unneeded map[record.Hold]time.Time) error {
-	needed, revision, err := h.needed(ctx, hold)
-	if err != nil {
-		return err
-	}
-	mirrored, err := h.hasMirror(hold)
-	ns, _ := h.cfg.Views.View().NamespaceNamed(hold.Tenant, hold.Namespace)
-	if err == nil && mirrored && (!needed || h.chosen() == nil) {
-		if unneeded[hold].IsZero() {
-			unneeded[hold] = time.Now()
-		}
-		if h.expectsCertificates(ns) && time.Since(unneeded[hold]) < resendWithin {
-			return nil
-		}
-		err = h.dropMirror(ctx, ns, hold)
-	}
-	if err != nil || needed {
-		return err
-	}
-	return overtake(ctx, h.cfg.Region, hold, revision, "federation")
-}
-
-// needed reports whether a group is the home of a held namespace, or says that it is about to be. Otherwise it also
-// returns the highest revision of the groups of which this region is a member.
-func (h *Host) needed(ctx context.Context, hold record.Hold) (_ bool, revision uint64, _ error) {
-	f := h.cfg.Federation
-	ns, ok := h.cfg.Views.View().NamespaceNamed(hold.Tenant, hold.Namespace)
-	home, err := f.Homes().FreshHome(hold.Tenant, hold.Namespace, "")
-	if !ok || err != nil || !home.Known || h.groupDocument(home.Region) != nil {
-		return true, 0, err
-	}
-	peers, _ := f.Homes().List()
-	for _, p := range peers {
-		if p.Doc.GetGroup() == nil || !f.SharedWith(p.ID, hold.Tenant) {
-			continue
-		}
-		answer, err := ask(ctx, f, p.ID, hold.Tenant, question{Namespace: ns.Namespace})
-		if err != nil || answer.Needed {
-			return true, 0, err
-		}
-		if slices.Contains(p.Doc.GetGroup().GetMembers(), h.self) {
-			revision = max(revision, answer.Revision)
-		}
-	}
-	return false, revision, nil
-}
-
-// groupDocument returns the document of a peer if it is a group, and otherwise nil.
-func (h *Host) groupDocument(id [16]byte) *pb.Region {
-	if p := h.cfg.Federation.Homes().Find(id); p != nil && p.Doc.GetGroup() != nil {
-		return p.Doc
-	}
-	return nil
-}
-
-func (h *Host) removeUnused(ctx context.Context, since map[string]time.Time) error {
-	all := h.groups()
-	if len(all) < 2 {
-		clear(since)
-		return nil
-	}
-	chosen := h.chosen().GetId()
-	for _, doc := range all {
-		switch id := doc.GetId(); {
-		case id == chosen || since[id].IsZero() || h.inUse(doc):
-			since[id] = time.Now()
-		case time.Since(since[id]) > retireAfter:
-			return h.cfg.Federation.Admin().RemovePeer(ctx, id, writer("federation"))
-		}
-	}
-	return nil
-}
-
-// removeFormerServers removes the replicas whose servers have left this region.
-func (h *Host) removeFormerServers(ctx context.Context) error {
-	r := h.replica.Load()
-	if r == nil || r.api.Load() == nil {
-		return nil
-	}
-	servers := h.cfg.Region.Nodes()
-	for _, member := range r.store.Nodes() {
-		node, zone := roster.SplitZone(member.Name)
-		listed := slices.ContainsFunc(servers, func(s region.NodeStatus) bool { return s.Name == node })
-		if zone == h.self && !listed && !member.Alive && member.Role != roster.Leaving {
-			return r.store.Members().Remove(ctx, "region "+h.name(h.self), member.Name)
-		}
-	}
-	return nil
+	return json.Marshal(answer)
 }

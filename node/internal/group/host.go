@@ -75,6 +75,11 @@ type Host struct {
 	replica atomic.Pointer[replica]
 	// remembered has the namespaces that the files of this server list as served by a group.
 	remembered atomic.Pointer[namespaceSet]
+	// kept has the kept replicas of this server. finding serializes its updates, and keeping those of the group's list.
+	kept             atomic.Pointer[keptSet]
+	finding, keeping sync.Mutex
+	// lastCommits has the []region.LastCommit of each replica that waits for its deletion, by its directory.
+	lastCommits sync.Map
 	// recorded has the *pb.Group in the file of each group, by its ID.
 	recorded sync.Map
 	// founding serializes the creation of groups.
@@ -97,6 +102,7 @@ func New(cfg Config) *Host {
 	h := &Host{cfg: cfg, self: idText(cfg.Identity.RegionID)}
 	h.cfg.Log = slog.New(namingHandler{cfg.Log.Handler(), h.name})
 	h.recall()
+	h.findKept()
 	return h
 }
 
@@ -122,7 +128,7 @@ func (h *Host) Run(ctx context.Context) error {
 	tidying.Go(func() { h.watchFormerDependents(ctx) })
 	for ctx.Err() == nil {
 		_, changed := h.cfg.Federation.Homes().List()
-		h.removeFolders()
+		h.removeFolders(ctx)
 		if doc := h.chosen(); doc != nil && h.cfg.Consent {
 			h.noteFailure(ctx, h.host(ctx, doc))
 			h.awaitSpace(ctx, doc)
@@ -246,6 +252,9 @@ func (h *Host) ServerFor(ns registry.NamespaceKey) (*server.Server, error) {
 	if h.cfg.Views.View().Hold(ns) == adoption.RetirementHold {
 		return nil, fault.Wrap(fault.Unavailable, record.ErrHeld, "region %s retires, and no longer serves the data of namespace %q",
 			h.name(h.self), ns.Namespace).WithHint("use its new home; if the retirement is abandoned, this region resumes within a minute")
+	}
+	if to := h.cfg.Views.View().MovedTo(ns); to != "" {
+		return nil, h.refuseMoved(ns, to)
 	}
 	r, err := h.serving()
 	if fault.Is(err, fault.NotHome) {

@@ -79,6 +79,9 @@ func (h *Host) resume(ctx context.Context, doc *pb.Region, t transport, founds b
 	if len(all) > 0 {
 		created = all[len(all)-1]
 	}
+	if isKept(f.replicaDir(created)) { // the server stopped just after it had marked the directory
+		created = successor(created)
+	}
 	id, err := region.StoredID(f.replicaDir(created))
 	if !founds && (err == nil && id == [16]byte{} || fault.Is(err, fault.Conflict) && node.JoinBegun(f.replicaDir(created))) {
 		err = h.join(ctx, doc, t, f.replicaDir(created))
@@ -86,9 +89,17 @@ func (h *Host) resume(ctx context.Context, doc *pb.Region, t transport, founds b
 	if err == nil {
 		err = h.run(ctx, doc, t, created, founds && len(all) == 0 && t.history.number == 0)
 	}
+	if errors.Is(err, node.ErrOthersRolledBack) {
+		if err := h.keep(f.replicaDir(created), lostByRollback); err != nil {
+			return fault.Wrap(fault.Unavailable, err, "cannot mark the replica as kept")
+		}
+	}
 	if ctx.Err() == nil && !founds && (fault.Is(err, fault.Corrupt) || fault.Is(err, fault.Conflict)) {
 		if h.leaves(doc) {
 			return errLeaving
+		}
+		if fault.Is(err, fault.Corrupt) { // it is damaged or older than the others, and may still have its files open
+			h.lastCommits.Store(f.replicaDir(created), []region.LastCommit(nil))
 		}
 		h.cfg.Log.Warn("the replica of the group cannot continue; joining again", "reason", err)
 		return os.Mkdir(f.replicaDir(successor(created)), 0o700)
@@ -147,6 +158,9 @@ func (h *Host) run(ctx context.Context, doc *pb.Region, t transport, created int
 			written = h.remember(doc.GetId(), r, written)
 			h.recordMembers(r)
 			judges = r.offerJudging(judges)
+			if err := h.shareKept(ctx, r); err != nil {
+				h.cfg.Log.Debug("cannot tell the group of the kept replicas; retrying", "error", err)
+			}
 			// After a restore or a rollback of the machine, the replica may have forgotten votes and entries.
 			fence := h.fence()
 			if fence.Fence == record.FenceClone || fence.FencedAt > created && h.renew(ctx, doc, t, created) {
@@ -158,7 +172,7 @@ func (h *Host) run(ctx context.Context, doc *pb.Region, t transport, created int
 	defer h.replica.Store(nil)
 	h.noteFailure(ctx, nil)
 	caughtUp := func() {
-		if err := errors.Join(f.removeBefore(created), h.folderOf(doc.GetId()).removeOldHistories()); err != nil {
+		if err := errors.Join(h.removeReplaced(ctx, r, f, created), h.keepOldHistories(h.folderOf(doc.GetId()))); err != nil {
 			h.cfg.Log.Warn("cannot delete the files of an earlier replica of the group", "error", err)
 		}
 	}

@@ -31,6 +31,10 @@ func (c *command) enableOrReplace(ctx context.Context) error {
 	if sameMembers(doc.GetGroup(), members, witness) {
 		return c.enable(ctx)
 	}
+	before, after := c.asDocument(doc.GetGroup().GetMembers(), doc.GetGroup().GetWitness()), c.asDocument(members, witness)
+	if err := registry.CheckMemberChange(c.req, before, after); err != nil {
+		return err
+	}
 	r, err := c.withLeader()
 	if err != nil {
 		return fault.New(fault.Unavailable, "only a majority of the group can change its members: %v", err)
@@ -44,6 +48,19 @@ func (c *command) enableOrReplace(ctx context.Context) error {
 			WithHint("`supercluster federation status` shows what the change is waiting for")
 	}
 	return c.replace(ctx, r, members, witness)
+}
+
+// asDocument returns members by their names, as a namespace shows them.
+func (c *command) asDocument(members []string, witness string) *pb.Namespace {
+	n := &pb.Namespace{}
+	for _, id := range members {
+		if id == witness {
+			n.Witness = c.name(id)
+		} else {
+			n.Regions = append(n.Regions, c.name(id))
+		}
+	}
+	return n
 }
 
 // replacement is wanted for a group in use. If only the witness is named, the former one leaves, and gets no further rights.

@@ -56,6 +56,8 @@ type setting struct {
 	// Stored is set while the group has the data of the namespace. Otherwise, the region with the ID in Source has it.
 	Stored bool   `json:"stored,omitempty"`
 	Source string `json:"source,omitempty"`
+	// Returned is set once Source has got the data back from the group, until the setting is turned on again.
+	Returned bool `json:"returned,omitempty"`
 	// Others has the IDs of further regions whose data moves to the group, with spaces between them. Turn counts those that have
 	// taken the current step.
 	Others string `json:"others,omitempty"`
@@ -79,6 +81,7 @@ type settings struct {
 	preferred  string
 	// raised is the value of the setting raisedName.
 	raised int64
+	kept   keptSet
 }
 
 // of returns the setting of a namespace. s may be nil.
@@ -128,7 +131,7 @@ func (r *replica) load() (*settings, error) {
 	if s := r.settings.Load(); s != nil && s.revision >= revision {
 		return s, nil
 	}
-	s := &settings{revision: revision, namespaces: map[registry.NamespaceKey]setting{}}
+	s := &settings{revision: revision, namespaces: map[registry.NamespaceKey]setting{}, kept: keptSet{}}
 	if err := read(r.store, s.read); err != nil {
 		return nil, err
 	}
@@ -147,17 +150,35 @@ func (s *settings) read(rows state.Reader) error {
 	}
 	s.preferred = string(preferred.Value)
 	s.raised, _ = strconv.ParseInt(string(raised.Value), 10, 64) // 0 unless the group has been restored
+	err = eachSetting(rows, settingPrefix, func(name string, rec *record.Record) error {
+		tenant, namespace, _ := strings.Cut(name, "/")
+		one := setting{revision: rec.ModifyRevision}
+		err := json.Unmarshal(rec.Value, &one)
+		s.namespaces[registry.NamespaceOf(tenant, namespace)] = one
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return eachSetting(rows, keptPrefix, func(name string, rec *record.Record) error {
+		var k keptReplica
+		id, err := strconv.ParseInt(name, 10, 64)
+		err = errors.Join(err, json.Unmarshal(rec.Value, &k))
+		s.kept[id] = k
+		return err
+	})
+}
+
+// eachSetting calls decode with each setting whose name has a prefix, and with the rest of that name.
+func eachSetting(rows state.Reader, prefix string, decode func(name string, rec *record.Record) error) error {
 	all := record.Range{
-		Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, From: settingPrefix, To: record.PrefixEnd(settingPrefix),
+		Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, From: prefix, To: record.PrefixEnd(prefix),
 	}
 	var malformed error
-	err = state.EachRecord(rows, all, 0, func(rec *record.Record) bool {
-		tenant, namespace, _ := strings.Cut(strings.Clone(rec.Key.Name[len(settingPrefix):]), "/")
-		one := setting{revision: rec.ModifyRevision}
-		if err := json.Unmarshal(rec.Value, &one); err != nil {
-			malformed = fault.Wrap(fault.Internal, err, "the group's record of namespace %s/%s is malformed", tenant, namespace)
+	err := state.EachRecord(rows, all, 0, func(rec *record.Record) bool {
+		if err := decode(strings.Clone(rec.Key.Name[len(prefix):]), rec); err != nil {
+			malformed = fault.Wrap(fault.Internal, err, "the group's record %s is malformed", rec.Key.Name)
 		}
-		s.namespaces[registry.NamespaceOf(tenant, namespace)] = one
 		return malformed == nil
 	})
 	return errors.Join(err, malformed)
@@ -197,6 +218,7 @@ func (s setting) next(state, home, principal string) setting {
 	id := max(s.ID+3, uint64(time.Now().UnixMicro()))
 	return setting{
 		State: state, ID: id, Home: home, Principal: principal, Stored: s.Stored, Source: s.Source, Others: s.Others, revision: s.revision,
+		Returned: s.Returned && state == stateDisabling,
 	}
 }
 

@@ -62,9 +62,10 @@ func (h *Host) Status() *pb.GroupStatus {
 
 // Problems lists what threatens the surviving namespaces.
 func (h *Host) Problems() (all []*pb.FederationProblem) {
+	all = h.keptProblems()
 	doc := h.chosen()
 	if doc == nil || !h.inUse(doc) {
-		return nil
+		return all
 	}
 	status := h.Status()
 	add := func(code, region, format string, args ...any) {

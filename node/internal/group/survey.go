@@ -185,6 +185,10 @@ func (c *command) planReturn(r *replica) error {
 		return err
 	}
 	c.showData(data)
+	if c.cfg.Region.Status().FeatureLevel >= record.LevelSafeDefaults {
+		c.resp.Progress.Warnings = append(c.resp.Progress.Warnings, fmt.Sprintf("regions other than %s reject requests for the keys, "+
+			"secrets and logins of the namespace, until you run `supercluster namespace release` there", c.name(c.target)))
+	}
 	for _, n := range data.Counts {
 		if n.What == record.KindCertificate.Row().Plural || n.What == record.KindSecret.Row().Plural {
 			c.resp.Progress.Warnings = append(c.resp.Progress.Warnings,

@@ -72,6 +72,10 @@ func (m *Mover) accept(ctx context.Context, c adoption.DataCall, call transfer.M
 	if space.Hold != 0 {
 		return answer, fault.New(fault.Conflict, "its own data of the namespace is moving to another store, or has done so")
 	}
+	if to := v.MovedTo(registry.NamespaceOf(tenant, c.Namespace)); to != "" && to != hex.EncodeToString(c.From[:]) && len(call.Items) > 0 {
+		return answer, fault.New(fault.Conflict, "it rejects the data of the namespace, which has moved from the group to another region").
+			WithHint("run `supercluster namespace release` there, or choose another region")
+	}
 	if err := cmp.Or(m.checkKeys(ctx, call), m.admit(ctx, call)); err != nil {
 		return answer, err
 	}

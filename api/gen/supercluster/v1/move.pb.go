@@ -83,7 +83,7 @@ func (x MoveCall_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MoveCall_Action.Descriptor instead.
 func (MoveCall_Action) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{12, 0}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type SetSurvivalRequest struct {
@@ -103,9 +103,13 @@ type SetSurvivalRequest struct {
 	// Runs the checks and changes nothing.
 	DryRun bool `protobuf:"varint,7,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// The `id` of the previous response. The call then only waits for that change.
-	Id            uint64 `protobuf:"varint,8,opt,name=id,proto3" json:"id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Id uint64 `protobuf:"varint,8,opt,name=id,proto3" json:"id,omitempty"`
+	// Without this, the call fails if it would change the members of a group that is in use.
+	AllowMemberChange bool `protobuf:"varint,9,opt,name=allow_member_change,json=allowMemberChange,proto3" json:"allow_member_change,omitempty"`
+	// Without this, the call fails if it would take the namespace out of its group.
+	AllowSurviveNode bool `protobuf:"varint,10,opt,name=allow_survive_node,json=allowSurviveNode,proto3" json:"allow_survive_node,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SetSurvivalRequest) Reset() {
@@ -194,6 +198,20 @@ func (x *SetSurvivalRequest) GetId() uint64 {
 	return 0
 }
 
+func (x *SetSurvivalRequest) GetAllowMemberChange() bool {
+	if x != nil {
+		return x.AllowMemberChange
+	}
+	return false
+}
+
+func (x *SetSurvivalRequest) GetAllowSurviveNode() bool {
+	if x != nil {
+		return x.AllowSurviveNode
+	}
+	return false
+}
+
 type SetSurvivalResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Progress *MoveProgress          `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
@@ -273,6 +291,236 @@ func (x *SetSurvivalResponse) GetHome() string {
 	return ""
 }
 
+type ReleaseNamespaceRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Runs the checks and changes nothing.
+	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseNamespaceRequest) Reset() {
+	*x = ReleaseNamespaceRequest{}
+	mi := &file_supercluster_v1_move_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseNamespaceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseNamespaceRequest) ProtoMessage() {}
+
+func (x *ReleaseNamespaceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_move_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseNamespaceRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseNamespaceRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReleaseNamespaceRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ReleaseNamespaceRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ReleaseNamespaceRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type ReleaseNamespaceResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The region that has the data. It is empty if this region did not reject the namespace.
+	Home          string `protobuf:"bytes,1,opt,name=home,proto3" json:"home,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseNamespaceResponse) Reset() {
+	*x = ReleaseNamespaceResponse{}
+	mi := &file_supercluster_v1_move_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseNamespaceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseNamespaceResponse) ProtoMessage() {}
+
+func (x *ReleaseNamespaceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_move_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseNamespaceResponse.ProtoReflect.Descriptor instead.
+func (*ReleaseNamespaceResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReleaseNamespaceResponse) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
+type DestroyKeptReplicaRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number in the name of the replica's directory.
+	Id int64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Finds the replica and changes nothing.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DestroyKeptReplicaRequest) Reset() {
+	*x = DestroyKeptReplicaRequest{}
+	mi := &file_supercluster_v1_move_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DestroyKeptReplicaRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DestroyKeptReplicaRequest) ProtoMessage() {}
+
+func (x *DestroyKeptReplicaRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_move_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DestroyKeptReplicaRequest.ProtoReflect.Descriptor instead.
+func (*DestroyKeptReplicaRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *DestroyKeptReplicaRequest) GetId() int64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *DestroyKeptReplicaRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type DestroyKeptReplicaResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The region and the server that have the replica, and its directory there.
+	Region    string `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Node      string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Directory string `protobuf:"bytes,3,opt,name=directory,proto3" json:"directory,omitempty"`
+	// Set if that server has not deleted the directory yet. It does so when it next reaches the group.
+	Pending       bool `protobuf:"varint,4,opt,name=pending,proto3" json:"pending,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DestroyKeptReplicaResponse) Reset() {
+	*x = DestroyKeptReplicaResponse{}
+	mi := &file_supercluster_v1_move_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DestroyKeptReplicaResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DestroyKeptReplicaResponse) ProtoMessage() {}
+
+func (x *DestroyKeptReplicaResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_move_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DestroyKeptReplicaResponse.ProtoReflect.Descriptor instead.
+func (*DestroyKeptReplicaResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *DestroyKeptReplicaResponse) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *DestroyKeptReplicaResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *DestroyKeptReplicaResponse) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *DestroyKeptReplicaResponse) GetPending() bool {
+	if x != nil {
+		return x.Pending
+	}
+	return false
+}
+
 type MoveHomeRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -291,7 +539,7 @@ type MoveHomeRequest struct {
 
 func (x *MoveHomeRequest) Reset() {
 	*x = MoveHomeRequest{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[2]
+	mi := &file_supercluster_v1_move_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -303,7 +551,7 @@ func (x *MoveHomeRequest) String() string {
 func (*MoveHomeRequest) ProtoMessage() {}
 
 func (x *MoveHomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[2]
+	mi := &file_supercluster_v1_move_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -316,7 +564,7 @@ func (x *MoveHomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveHomeRequest.ProtoReflect.Descriptor instead.
 func (*MoveHomeRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MoveHomeRequest) GetTenant() string {
@@ -370,7 +618,7 @@ type MoveHomeResponse struct {
 
 func (x *MoveHomeResponse) Reset() {
 	*x = MoveHomeResponse{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[3]
+	mi := &file_supercluster_v1_move_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -382,7 +630,7 @@ func (x *MoveHomeResponse) String() string {
 func (*MoveHomeResponse) ProtoMessage() {}
 
 func (x *MoveHomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[3]
+	mi := &file_supercluster_v1_move_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -395,7 +643,7 @@ func (x *MoveHomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveHomeResponse.ProtoReflect.Descriptor instead.
 func (*MoveHomeResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MoveHomeResponse) GetProgress() *MoveProgress {
@@ -419,7 +667,7 @@ type AdoptRegionRequest struct {
 
 func (x *AdoptRegionRequest) Reset() {
 	*x = AdoptRegionRequest{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[4]
+	mi := &file_supercluster_v1_move_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -431,7 +679,7 @@ func (x *AdoptRegionRequest) String() string {
 func (*AdoptRegionRequest) ProtoMessage() {}
 
 func (x *AdoptRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[4]
+	mi := &file_supercluster_v1_move_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -444,7 +692,7 @@ func (x *AdoptRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptRegionRequest.ProtoReflect.Descriptor instead.
 func (*AdoptRegionRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AdoptRegionRequest) GetRegion() string {
@@ -477,7 +725,7 @@ type AdoptRegionResponse struct {
 
 func (x *AdoptRegionResponse) Reset() {
 	*x = AdoptRegionResponse{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[5]
+	mi := &file_supercluster_v1_move_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +737,7 @@ func (x *AdoptRegionResponse) String() string {
 func (*AdoptRegionResponse) ProtoMessage() {}
 
 func (x *AdoptRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[5]
+	mi := &file_supercluster_v1_move_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +750,7 @@ func (x *AdoptRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptRegionResponse.ProtoReflect.Descriptor instead.
 func (*AdoptRegionResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AdoptRegionResponse) GetProgress() *MoveProgress {
@@ -530,7 +778,7 @@ type RetireRegionRequest struct {
 
 func (x *RetireRegionRequest) Reset() {
 	*x = RetireRegionRequest{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[6]
+	mi := &file_supercluster_v1_move_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +790,7 @@ func (x *RetireRegionRequest) String() string {
 func (*RetireRegionRequest) ProtoMessage() {}
 
 func (x *RetireRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[6]
+	mi := &file_supercluster_v1_move_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +803,7 @@ func (x *RetireRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireRegionRequest.ProtoReflect.Descriptor instead.
 func (*RetireRegionRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RetireRegionRequest) GetRegion() string {
@@ -602,7 +850,7 @@ type RetireRegionResponse struct {
 
 func (x *RetireRegionResponse) Reset() {
 	*x = RetireRegionResponse{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[7]
+	mi := &file_supercluster_v1_move_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -614,7 +862,7 @@ func (x *RetireRegionResponse) String() string {
 func (*RetireRegionResponse) ProtoMessage() {}
 
 func (x *RetireRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[7]
+	mi := &file_supercluster_v1_move_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -627,7 +875,7 @@ func (x *RetireRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireRegionResponse.ProtoReflect.Descriptor instead.
 func (*RetireRegionResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RetireRegionResponse) GetProgress() *MoveProgress {
@@ -666,7 +914,7 @@ type MoveProgress struct {
 
 func (x *MoveProgress) Reset() {
 	*x = MoveProgress{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[8]
+	mi := &file_supercluster_v1_move_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +926,7 @@ func (x *MoveProgress) String() string {
 func (*MoveProgress) ProtoMessage() {}
 
 func (x *MoveProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[8]
+	mi := &file_supercluster_v1_move_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -691,7 +939,7 @@ func (x *MoveProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveProgress.ProtoReflect.Descriptor instead.
 func (*MoveProgress) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MoveProgress) GetDone() bool {
@@ -786,7 +1034,7 @@ type SharedRecords struct {
 
 func (x *SharedRecords) Reset() {
 	*x = SharedRecords{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[9]
+	mi := &file_supercluster_v1_move_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +1046,7 @@ func (x *SharedRecords) String() string {
 func (*SharedRecords) ProtoMessage() {}
 
 func (x *SharedRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[9]
+	mi := &file_supercluster_v1_move_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +1059,7 @@ func (x *SharedRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRecords.ProtoReflect.Descriptor instead.
 func (*SharedRecords) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SharedRecords) GetTenant() string {
@@ -867,7 +1115,7 @@ type MovedPlacement struct {
 
 func (x *MovedPlacement) Reset() {
 	*x = MovedPlacement{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[10]
+	mi := &file_supercluster_v1_move_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +1127,7 @@ func (x *MovedPlacement) String() string {
 func (*MovedPlacement) ProtoMessage() {}
 
 func (x *MovedPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[10]
+	mi := &file_supercluster_v1_move_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +1140,7 @@ func (x *MovedPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedPlacement.ProtoReflect.Descriptor instead.
 func (*MovedPlacement) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MovedPlacement) GetTenant() string {
@@ -961,7 +1209,7 @@ type RecordCount struct {
 
 func (x *RecordCount) Reset() {
 	*x = RecordCount{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[11]
+	mi := &file_supercluster_v1_move_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1221,7 @@ func (x *RecordCount) String() string {
 func (*RecordCount) ProtoMessage() {}
 
 func (x *RecordCount) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[11]
+	mi := &file_supercluster_v1_move_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1234,7 @@ func (x *RecordCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCount.ProtoReflect.Descriptor instead.
 func (*RecordCount) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RecordCount) GetTenant() string {
@@ -1051,7 +1299,7 @@ type MoveCall struct {
 
 func (x *MoveCall) Reset() {
 	*x = MoveCall{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[12]
+	mi := &file_supercluster_v1_move_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1311,7 @@ func (x *MoveCall) String() string {
 func (*MoveCall) ProtoMessage() {}
 
 func (x *MoveCall) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[12]
+	mi := &file_supercluster_v1_move_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1324,7 @@ func (x *MoveCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCall.ProtoReflect.Descriptor instead.
 func (*MoveCall) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MoveCall) GetAction() MoveCall_Action {
@@ -1164,7 +1412,7 @@ type MoveReport struct {
 
 func (x *MoveReport) Reset() {
 	*x = MoveReport{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[13]
+	mi := &file_supercluster_v1_move_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1176,7 +1424,7 @@ func (x *MoveReport) String() string {
 func (*MoveReport) ProtoMessage() {}
 
 func (x *MoveReport) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[13]
+	mi := &file_supercluster_v1_move_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1437,7 @@ func (x *MoveReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReport.ProtoReflect.Descriptor instead.
 func (*MoveReport) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{13}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MoveReport) GetHome() []byte {
@@ -1282,7 +1530,7 @@ type MoveConsent struct {
 
 func (x *MoveConsent) Reset() {
 	*x = MoveConsent{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[14]
+	mi := &file_supercluster_v1_move_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1294,7 +1542,7 @@ func (x *MoveConsent) String() string {
 func (*MoveConsent) ProtoMessage() {}
 
 func (x *MoveConsent) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[14]
+	mi := &file_supercluster_v1_move_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1307,7 +1555,7 @@ func (x *MoveConsent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveConsent.ProtoReflect.Descriptor instead.
 func (*MoveConsent) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MoveConsent) GetFrom() []byte {
@@ -1335,7 +1583,7 @@ var File_supercluster_v1_move_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\n" +
-	"\x1asupercluster/v1/move.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/adoption.proto\x1a\x1esupercluster/v1/survival.proto\"\xb1\x02\n" +
+	"\x1asupercluster/v1/move.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/adoption.proto\x1a\x1esupercluster/v1/survival.proto\"\x8f\x03\n" +
 	"\x12SetSurvivalRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -1346,13 +1594,30 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x10\b\"\x06r\x04\x10\x01\x18?R\aregions\x12!\n" +
 	"\awitness\x18\x06 \x01(\tB\a\xbaH\x04r\x02\x18?R\awitness\x12\x17\n" +
 	"\adry_run\x18\a \x01(\bR\x06dryRun\x12\x0e\n" +
-	"\x02id\x18\b \x01(\x04R\x02id\"\xa8\x01\n" +
+	"\x02id\x18\b \x01(\x04R\x02id\x12.\n" +
+	"\x13allow_member_change\x18\t \x01(\bR\x11allowMemberChange\x12,\n" +
+	"\x12allow_survive_node\x18\n" +
+	" \x01(\bR\x10allowSurviveNode\"\xa8\x01\n" +
 	"\x13SetSurvivalResponse\x129\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x18\n" +
 	"\aregions\x18\x03 \x03(\tR\aregions\x12\x18\n" +
 	"\awitness\x18\x04 \x01(\tR\awitness\x12\x12\n" +
-	"\x04home\x18\x05 \x01(\tR\x04home\"\xbf\x01\n" +
+	"\x04home\x18\x05 \x01(\tR\x04home\"z\n" +
+	"\x17ReleaseNamespaceRequest\x12\x1f\n" +
+	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
+	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\".\n" +
+	"\x18ReleaseNamespaceResponse\x12\x12\n" +
+	"\x04home\x18\x01 \x01(\tR\x04home\"M\n" +
+	"\x19DestroyKeptReplicaRequest\x12\x17\n" +
+	"\x02id\x18\x01 \x01(\x03B\a\xbaH\x04\"\x02 \x00R\x02id\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x80\x01\n" +
+	"\x1aDestroyKeptReplicaResponse\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1c\n" +
+	"\tdirectory\x18\x03 \x01(\tR\tdirectory\x12\x18\n" +
+	"\apending\x18\x04 \x01(\bR\apending\"\xbf\x01\n" +
 	"\x0fMoveHomeRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
@@ -1459,12 +1724,14 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\brecalled\x18\x03 \x03(\v2*.supercluster.v1.MoveConsent.RecalledEntryR\brecalled\x1a]\n" +
 	"\rRecalledEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .supercluster.v1.AdoptedPositionR\x05value:\x028\x012\x90\x04\n" +
+	"\x05value\x18\x02 \x01(\v2 .supercluster.v1.AdoptedPositionR\x05value:\x028\x012\xca\x06\n" +
 	"\vMoveService\x12s\n" +
 	"\bMoveHome\x12 .supercluster.v1.MoveHomeRequest\x1a!.supercluster.v1.MoveHomeResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/api/v1/federation/move\x12\x84\x01\n" +
 	"\vAdoptRegion\x12#.supercluster.v1.AdoptRegionRequest\x1a$.supercluster.v1.AdoptRegionResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/federation/adopt-region\x12\x81\x01\n" +
 	"\fRetireRegion\x12$.supercluster.v1.RetireRegionRequest\x1a%.supercluster.v1.RetireRegionResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/api/v1/federation/retire\x12\x80\x01\n" +
-	"\vSetSurvival\x12#.supercluster.v1.SetSurvivalRequest\x1a$.supercluster.v1.SetSurvivalResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/api/v1/federation/survivalB\xb2\x01\n" +
+	"\vSetSurvival\x12#.supercluster.v1.SetSurvivalRequest\x1a$.supercluster.v1.SetSurvivalResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/api/v1/federation/survival\x12\x98\x01\n" +
+	"\x10ReleaseNamespace\x12(.supercluster.v1.ReleaseNamespaceRequest\x1a).supercluster.v1.ReleaseNamespaceResponse\"/\x82\xd3\xe4\x93\x02):\x01*\"$/api/v1/federation/release-namespace\x12\x9c\x01\n" +
+	"\x12DestroyKeptReplica\x12*.supercluster.v1.DestroyKeptReplicaRequest\x1a+.supercluster.v1.DestroyKeptReplicaResponse\"-\x82\xd3\xe4\x93\x02':\x01*\"\"/api/v1/federation/destroy-replicaB\xb2\x01\n" +
 	"\x13com.supercluster.v1B\tMoveProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (
@@ -1480,67 +1747,75 @@ func file_supercluster_v1_move_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_move_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_move_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_supercluster_v1_move_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_supercluster_v1_move_proto_goTypes = []any{
-	(MoveCall_Action)(0),         // 0: supercluster.v1.MoveCall.Action
-	(*SetSurvivalRequest)(nil),   // 1: supercluster.v1.SetSurvivalRequest
-	(*SetSurvivalResponse)(nil),  // 2: supercluster.v1.SetSurvivalResponse
-	(*MoveHomeRequest)(nil),      // 3: supercluster.v1.MoveHomeRequest
-	(*MoveHomeResponse)(nil),     // 4: supercluster.v1.MoveHomeResponse
-	(*AdoptRegionRequest)(nil),   // 5: supercluster.v1.AdoptRegionRequest
-	(*AdoptRegionResponse)(nil),  // 6: supercluster.v1.AdoptRegionResponse
-	(*RetireRegionRequest)(nil),  // 7: supercluster.v1.RetireRegionRequest
-	(*RetireRegionResponse)(nil), // 8: supercluster.v1.RetireRegionResponse
-	(*MoveProgress)(nil),         // 9: supercluster.v1.MoveProgress
-	(*SharedRecords)(nil),        // 10: supercluster.v1.SharedRecords
-	(*MovedPlacement)(nil),       // 11: supercluster.v1.MovedPlacement
-	(*RecordCount)(nil),          // 12: supercluster.v1.RecordCount
-	(*MoveCall)(nil),             // 13: supercluster.v1.MoveCall
-	(*MoveReport)(nil),           // 14: supercluster.v1.MoveReport
-	(*MoveConsent)(nil),          // 15: supercluster.v1.MoveConsent
-	nil,                          // 16: supercluster.v1.MoveReport.PositionsEntry
-	nil,                          // 17: supercluster.v1.MoveReport.ExportsEntry
-	nil,                          // 18: supercluster.v1.MoveReport.ImportsEntry
-	nil,                          // 19: supercluster.v1.MoveConsent.RecalledEntry
-	(Survive)(0),                 // 20: supercluster.v1.Survive
-	(*MoveState)(nil),            // 21: supercluster.v1.MoveState
-	(*durationpb.Duration)(nil),  // 22: google.protobuf.Duration
-	(*AdoptionStep)(nil),         // 23: supercluster.v1.AdoptionStep
-	(*AdoptedPosition)(nil),      // 24: supercluster.v1.AdoptedPosition
+	(MoveCall_Action)(0),               // 0: supercluster.v1.MoveCall.Action
+	(*SetSurvivalRequest)(nil),         // 1: supercluster.v1.SetSurvivalRequest
+	(*SetSurvivalResponse)(nil),        // 2: supercluster.v1.SetSurvivalResponse
+	(*ReleaseNamespaceRequest)(nil),    // 3: supercluster.v1.ReleaseNamespaceRequest
+	(*ReleaseNamespaceResponse)(nil),   // 4: supercluster.v1.ReleaseNamespaceResponse
+	(*DestroyKeptReplicaRequest)(nil),  // 5: supercluster.v1.DestroyKeptReplicaRequest
+	(*DestroyKeptReplicaResponse)(nil), // 6: supercluster.v1.DestroyKeptReplicaResponse
+	(*MoveHomeRequest)(nil),            // 7: supercluster.v1.MoveHomeRequest
+	(*MoveHomeResponse)(nil),           // 8: supercluster.v1.MoveHomeResponse
+	(*AdoptRegionRequest)(nil),         // 9: supercluster.v1.AdoptRegionRequest
+	(*AdoptRegionResponse)(nil),        // 10: supercluster.v1.AdoptRegionResponse
+	(*RetireRegionRequest)(nil),        // 11: supercluster.v1.RetireRegionRequest
+	(*RetireRegionResponse)(nil),       // 12: supercluster.v1.RetireRegionResponse
+	(*MoveProgress)(nil),               // 13: supercluster.v1.MoveProgress
+	(*SharedRecords)(nil),              // 14: supercluster.v1.SharedRecords
+	(*MovedPlacement)(nil),             // 15: supercluster.v1.MovedPlacement
+	(*RecordCount)(nil),                // 16: supercluster.v1.RecordCount
+	(*MoveCall)(nil),                   // 17: supercluster.v1.MoveCall
+	(*MoveReport)(nil),                 // 18: supercluster.v1.MoveReport
+	(*MoveConsent)(nil),                // 19: supercluster.v1.MoveConsent
+	nil,                                // 20: supercluster.v1.MoveReport.PositionsEntry
+	nil,                                // 21: supercluster.v1.MoveReport.ExportsEntry
+	nil,                                // 22: supercluster.v1.MoveReport.ImportsEntry
+	nil,                                // 23: supercluster.v1.MoveConsent.RecalledEntry
+	(Survive)(0),                       // 24: supercluster.v1.Survive
+	(*MoveState)(nil),                  // 25: supercluster.v1.MoveState
+	(*durationpb.Duration)(nil),        // 26: google.protobuf.Duration
+	(*AdoptionStep)(nil),               // 27: supercluster.v1.AdoptionStep
+	(*AdoptedPosition)(nil),            // 28: supercluster.v1.AdoptedPosition
 }
 var file_supercluster_v1_move_proto_depIdxs = []int32{
-	20, // 0: supercluster.v1.SetSurvivalRequest.survive:type_name -> supercluster.v1.Survive
-	9,  // 1: supercluster.v1.SetSurvivalResponse.progress:type_name -> supercluster.v1.MoveProgress
-	9,  // 2: supercluster.v1.MoveHomeResponse.progress:type_name -> supercluster.v1.MoveProgress
-	9,  // 3: supercluster.v1.AdoptRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
-	9,  // 4: supercluster.v1.RetireRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
-	11, // 5: supercluster.v1.MoveProgress.placements:type_name -> supercluster.v1.MovedPlacement
-	12, // 6: supercluster.v1.MoveProgress.remaining:type_name -> supercluster.v1.RecordCount
-	12, // 7: supercluster.v1.MoveProgress.secrets:type_name -> supercluster.v1.RecordCount
-	12, // 8: supercluster.v1.MoveProgress.paused_rotations:type_name -> supercluster.v1.RecordCount
-	10, // 9: supercluster.v1.MoveProgress.access:type_name -> supercluster.v1.SharedRecords
-	10, // 10: supercluster.v1.MoveProgress.access_left:type_name -> supercluster.v1.SharedRecords
-	12, // 11: supercluster.v1.MoveProgress.data:type_name -> supercluster.v1.RecordCount
+	24, // 0: supercluster.v1.SetSurvivalRequest.survive:type_name -> supercluster.v1.Survive
+	13, // 1: supercluster.v1.SetSurvivalResponse.progress:type_name -> supercluster.v1.MoveProgress
+	13, // 2: supercluster.v1.MoveHomeResponse.progress:type_name -> supercluster.v1.MoveProgress
+	13, // 3: supercluster.v1.AdoptRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
+	13, // 4: supercluster.v1.RetireRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
+	15, // 5: supercluster.v1.MoveProgress.placements:type_name -> supercluster.v1.MovedPlacement
+	16, // 6: supercluster.v1.MoveProgress.remaining:type_name -> supercluster.v1.RecordCount
+	16, // 7: supercluster.v1.MoveProgress.secrets:type_name -> supercluster.v1.RecordCount
+	16, // 8: supercluster.v1.MoveProgress.paused_rotations:type_name -> supercluster.v1.RecordCount
+	14, // 9: supercluster.v1.MoveProgress.access:type_name -> supercluster.v1.SharedRecords
+	14, // 10: supercluster.v1.MoveProgress.access_left:type_name -> supercluster.v1.SharedRecords
+	16, // 11: supercluster.v1.MoveProgress.data:type_name -> supercluster.v1.RecordCount
 	0,  // 12: supercluster.v1.MoveCall.action:type_name -> supercluster.v1.MoveCall.Action
-	21, // 13: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
-	22, // 14: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
-	16, // 15: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
-	17, // 16: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
-	18, // 17: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
-	23, // 18: supercluster.v1.MoveReport.secret_vote:type_name -> supercluster.v1.AdoptionStep
-	19, // 19: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
-	24, // 20: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	24, // 21: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	3,  // 22: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
-	5,  // 23: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
-	7,  // 24: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
+	25, // 13: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
+	26, // 14: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
+	20, // 15: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
+	21, // 16: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
+	22, // 17: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
+	27, // 18: supercluster.v1.MoveReport.secret_vote:type_name -> supercluster.v1.AdoptionStep
+	23, // 19: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
+	28, // 20: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	28, // 21: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	7,  // 22: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
+	9,  // 23: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
+	11, // 24: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
 	1,  // 25: supercluster.v1.MoveService.SetSurvival:input_type -> supercluster.v1.SetSurvivalRequest
-	4,  // 26: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
-	6,  // 27: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
-	8,  // 28: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
-	2,  // 29: supercluster.v1.MoveService.SetSurvival:output_type -> supercluster.v1.SetSurvivalResponse
-	26, // [26:30] is the sub-list for method output_type
-	22, // [22:26] is the sub-list for method input_type
+	3,  // 26: supercluster.v1.MoveService.ReleaseNamespace:input_type -> supercluster.v1.ReleaseNamespaceRequest
+	5,  // 27: supercluster.v1.MoveService.DestroyKeptReplica:input_type -> supercluster.v1.DestroyKeptReplicaRequest
+	8,  // 28: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
+	10, // 29: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
+	12, // 30: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
+	2,  // 31: supercluster.v1.MoveService.SetSurvival:output_type -> supercluster.v1.SetSurvivalResponse
+	4,  // 32: supercluster.v1.MoveService.ReleaseNamespace:output_type -> supercluster.v1.ReleaseNamespaceResponse
+	6,  // 33: supercluster.v1.MoveService.DestroyKeptReplica:output_type -> supercluster.v1.DestroyKeptReplicaResponse
+	28, // [28:34] is the sub-list for method output_type
+	22, // [22:28] is the sub-list for method input_type
 	22, // [22:22] is the sub-list for extension type_name
 	22, // [22:22] is the sub-list for extension extendee
 	0,  // [0:22] is the sub-list for field type_name
@@ -1559,7 +1834,7 @@ func file_supercluster_v1_move_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_move_proto_rawDesc), len(file_supercluster_v1_move_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,10 +21,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	MoveService_MoveHome_FullMethodName     = "/supercluster.v1.MoveService/MoveHome"
-	MoveService_AdoptRegion_FullMethodName  = "/supercluster.v1.MoveService/AdoptRegion"
-	MoveService_RetireRegion_FullMethodName = "/supercluster.v1.MoveService/RetireRegion"
-	MoveService_SetSurvival_FullMethodName  = "/supercluster.v1.MoveService/SetSurvival"
+	MoveService_MoveHome_FullMethodName           = "/supercluster.v1.MoveService/MoveHome"
+	MoveService_AdoptRegion_FullMethodName        = "/supercluster.v1.MoveService/AdoptRegion"
+	MoveService_RetireRegion_FullMethodName       = "/supercluster.v1.MoveService/RetireRegion"
+	MoveService_SetSurvival_FullMethodName        = "/supercluster.v1.MoveService/SetSurvival"
+	MoveService_ReleaseNamespace_FullMethodName   = "/supercluster.v1.MoveService/ReleaseNamespace"
+	MoveService_DestroyKeptReplica_FullMethodName = "/supercluster.v1.MoveService/DestroyKeptReplica"
 )
 
 // MoveServiceClient is the client API for MoveService service.
@@ -43,6 +45,12 @@ type MoveServiceClient interface {
 	// SetSurvival moves a federated namespace to the group of some regions, or back to one region. Call
 	// one of those regions. Once the change has begun, the group finishes it without further calls.
 	SetSurvival(ctx context.Context, in *SetSurvivalRequest, opts ...grpc.CallOption) (*SetSurvivalResponse, error)
+	// ReleaseNamespace lets this region begin an empty store for a namespace whose data has left the group
+	// for another region. Until then, this region rejects requests for that data.
+	ReleaseNamespace(ctx context.Context, in *ReleaseNamespaceRequest, opts ...grpc.CallOption) (*ReleaseNamespaceResponse, error)
+	// DestroyKeptReplica deletes a replica that a server has kept because the group has lost some of its writes.
+	// It ends the problem `survival-lost-writes`.
+	DestroyKeptReplica(ctx context.Context, in *DestroyKeptReplicaRequest, opts ...grpc.CallOption) (*DestroyKeptReplicaResponse, error)
 }
 
 type moveServiceClient struct {
@@ -93,6 +101,26 @@ func (c *moveServiceClient) SetSurvival(ctx context.Context, in *SetSurvivalRequ
 	return out, nil
 }
 
+func (c *moveServiceClient) ReleaseNamespace(ctx context.Context, in *ReleaseNamespaceRequest, opts ...grpc.CallOption) (*ReleaseNamespaceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReleaseNamespaceResponse)
+	err := c.cc.Invoke(ctx, MoveService_ReleaseNamespace_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *moveServiceClient) DestroyKeptReplica(ctx context.Context, in *DestroyKeptReplicaRequest, opts ...grpc.CallOption) (*DestroyKeptReplicaResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DestroyKeptReplicaResponse)
+	err := c.cc.Invoke(ctx, MoveService_DestroyKeptReplica_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MoveServiceServer is the server API for MoveService service.
 // All implementations must embed UnimplementedMoveServiceServer
 // for forward compatibility.
@@ -109,6 +137,12 @@ type MoveServiceServer interface {
 	// SetSurvival moves a federated namespace to the group of some regions, or back to one region. Call
 	// one of those regions. Once the change has begun, the group finishes it without further calls.
 	SetSurvival(context.Context, *SetSurvivalRequest) (*SetSurvivalResponse, error)
+	// ReleaseNamespace lets this region begin an empty store for a namespace whose data has left the group
+	// for another region. Until then, this region rejects requests for that data.
+	ReleaseNamespace(context.Context, *ReleaseNamespaceRequest) (*ReleaseNamespaceResponse, error)
+	// DestroyKeptReplica deletes a replica that a server has kept because the group has lost some of its writes.
+	// It ends the problem `survival-lost-writes`.
+	DestroyKeptReplica(context.Context, *DestroyKeptReplicaRequest) (*DestroyKeptReplicaResponse, error)
 	mustEmbedUnimplementedMoveServiceServer()
 }
 
@@ -130,6 +164,12 @@ func (UnimplementedMoveServiceServer) RetireRegion(context.Context, *RetireRegio
 }
 func (UnimplementedMoveServiceServer) SetSurvival(context.Context, *SetSurvivalRequest) (*SetSurvivalResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetSurvival not implemented")
+}
+func (UnimplementedMoveServiceServer) ReleaseNamespace(context.Context, *ReleaseNamespaceRequest) (*ReleaseNamespaceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReleaseNamespace not implemented")
+}
+func (UnimplementedMoveServiceServer) DestroyKeptReplica(context.Context, *DestroyKeptReplicaRequest) (*DestroyKeptReplicaResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DestroyKeptReplica not implemented")
 }
 func (UnimplementedMoveServiceServer) mustEmbedUnimplementedMoveServiceServer() {}
 func (UnimplementedMoveServiceServer) testEmbeddedByValue()                     {}
@@ -224,6 +264,42 @@ func _MoveService_SetSurvival_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _MoveService_ReleaseNamespace_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReleaseNamespaceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MoveServiceServer).ReleaseNamespace(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: MoveService_ReleaseNamespace_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MoveServiceServer).ReleaseNamespace(ctx, req.(*ReleaseNamespaceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _MoveService_DestroyKeptReplica_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DestroyKeptReplicaRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MoveServiceServer).DestroyKeptReplica(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: MoveService_DestroyKeptReplica_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MoveServiceServer).DestroyKeptReplica(ctx, req.(*DestroyKeptReplicaRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // MoveService_ServiceDesc is the grpc.ServiceDesc for MoveService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -246,6 +322,14 @@ var MoveService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetSurvival",
 			Handler:    _MoveService_SetSurvival_Handler,
+		},
+		{
+			MethodName: "ReleaseNamespace",
+			Handler:    _MoveService_ReleaseNamespace_Handler,
+		},
+		{
+			MethodName: "DestroyKeptReplica",
+			Handler:    _MoveService_DestroyKeptReplica_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -797,13 +797,14 @@ type Namespace struct {
 	// of the tenant. Requires feature level 8.
 	UnrestrictedVaultGrants bool `protobuf:"varint,5,opt,name=unrestricted_vault_grants,json=unrestrictedVaultGrants,proto3" json:"unrestricted_vault_grants,omitempty"`
 	// The largest failure that costs no write and needs no operator. With `region`, a group of
-	// regions stores the namespace. `supercluster apply` changes the setting with `SetSurvival`;
-	// other calls accept only its current value. Responses omit `node`. Requires feature level 8.
+	// regions stores the namespace. `supercluster apply` changes the setting with `SetSurvival`, and
+	// needs `--allow-survive-node` to turn it off. Other calls accept only its current value.
+	// Responses omit `node`. Requires feature level 8.
 	// Default: no change.
 	Survive Survive `protobuf:"varint,6,opt,name=survive,proto3,enum=supercluster.v1.Survive" json:"survive,omitempty"`
 	// With `survive: region`, the regions that store the namespace, apart from the witness.
 	// Default: those of the existing group, or else the members of the tenant.
-	// For a namespace that survives already, other regions or another witness change the members of its group.
+	// All namespaces share the members of the group, so `apply` changes them only with `--allow-member-change`.
 	// Limit: at most 8.
 	Regions []string `protobuf:"bytes,7,rep,name=regions,proto3" json:"regions,omitempty"`
 	// With `survive: region`, a further region with one voter, which stores all data too.

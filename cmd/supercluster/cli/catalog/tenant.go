@@ -80,7 +80,7 @@ func tenantDeleteCommand(a *cli.App) *cobra.Command {
 func NamespaceCommand(a *cli.App) *cobra.Command {
 	return cli.Group("namespace", "Manage the namespaces of a tenant", "  supercluster namespace create staging -t shop\n  supercluster namespace ls -t shop",
 		namespaceCreateCommand(a), namespaceListCommand(a), namespaceSetCommand(a), namespaceDeleteCommand(a),
-		federation.NamespaceFederateCommand(a), federation.NamespaceMoveCommand(a))
+		federation.NamespaceFederateCommand(a), federation.NamespaceMoveCommand(a), federation.NamespaceReleaseCommand(a))
 }
 
 func namespaceCreateCommand(a *cli.App) *cobra.Command {

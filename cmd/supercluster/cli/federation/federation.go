@@ -23,7 +23,7 @@ func FederationCommand(a *cli.App) *cobra.Command {
 		"  supercluster federation status\n  supercluster federation lag --watch\n  supercluster federation verify",
 		inviteCommand(a), joinCommand(a),
 		federationStatusCommand(a), linksCommand(a), lagCommand(a), channelsCommand(a), verifyCommand(a),
-		channel, importCommand(a), quarantineCommand(a), supersededCommand(a), retainedCommand(a))
+		channel, importCommand(a), quarantineCommand(a), supersededCommand(a), retainedCommand(a), replicaCommand(a))
 }
 
 func federationStatusCommand(a *cli.App) *cobra.Command {

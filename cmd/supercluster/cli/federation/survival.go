@@ -21,7 +21,7 @@ The loss of one region then loses no write and needs no command, and keys, locks
 of them. Existing data moves along while it is in use, but leases must end first.
 Each write takes a round trip between regions. Run the command once, in one of those regions; --home leads while it is
 healthy. Their servers need federation.host-group: true. If the command is interrupted, run it again. --survive node
-moves the namespace back to --home.
+moves the namespace back to --home, and the other regions reject its data until ` + "`namespace release`" + ` is run there.
 
 For a namespace that survives already, other --regions or another --witness change the members of the group, and so those of
 all its namespaces. The regions that leave need not respond.`
@@ -43,6 +43,7 @@ func addSurvivalFlags(cmd *cobra.Command) survivalFlags {
 // request returns nil if the flags do not ask for a change.
 func (f survivalFlags) request(cmd *cobra.Command, namespace, home string) (*pb.SetSurvivalRequest, error) {
 	req := &pb.SetSurvivalRequest{Namespace: namespace, Home: home, Regions: *f.regions, Witness: *f.witness}
+	req.AllowMemberChange, req.AllowSurviveNode = true, true // the command names the change, and asks on a terminal
 	req.Survive = map[string]pb.Survive{"node": pb.Survive_SURVIVE_NODE, "region": pb.Survive_SURVIVE_REGION}[*f.survive]
 	switch {
 	case req.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED && cmd.Flags().Changed("survive"):

@@ -63,7 +63,8 @@ The kinds are ` + kindLines(kinds) + `.
 Every document is validated against the other documents and against the server before anything is written, also with
 --dry-run. Tenants, namespaces, placements and backup schedules are written first. The remaining documents are written
 in one transaction per home. If they do not fit in one transaction, policies are written before the routes that they
-protect. A change of "survive" in a namespace comes last.
+protect. A change of "survive" in a namespace comes last. A document can turn it on, but needs a flag to turn it off or
+to change the members of the group.
 
 A route with "to: [ADDRESS...]" also writes a service with its name, and an instance for each address. The instances of
 addresses that it no longer lists are deleted.
@@ -89,6 +90,7 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 	schema := cmd.Flags().Bool("schema", false, "print the JSON Schema of the documents and exit, without contacting a server")
 	set := cmd.Flags().String("set", "", "record the documents as members of the set with this name")
 	prune := cmd.Flags().Bool("prune", false, "delete the members of --set that the files no longer contain")
+	allowed := addSurvivalFlags(cmd)
 	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *schema {
@@ -111,7 +113,7 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 			}
 			c.UseRequestID(cmd)
 			c.AtOnce = *atOnce
-			run := &applyRun{a: a, c: c, dry: *dry, diff: *changes, message: *message, prune: *prune}
+			run := &applyRun{a: a, c: c, dry: *dry, diff: *changes, message: *message, prune: *prune, allowed: *allowed}
 			if *set != "" {
 				run.set = newApplySet(a, c, *set)
 				run.message = run.set.tag(*message)
@@ -124,7 +126,8 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 
 // printApplySchema implements `apply --schema`.
 func printApplySchema(a *cli.App, cmd *cobra.Command) error {
-	if err := cli.RejectFlags(cmd, "cannot be used with --schema", "file", "dry-run", "diff", "at-once", "message", "set", "prune"); err != nil {
+	others := []string{"file", "dry-run", "diff", "at-once", "message", "set", "prune", "allow-member-change", "allow-survive-node"}
+	if err := cli.RejectFlags(cmd, "cannot be used with --schema", others...); err != nil {
 		return err
 	}
 	return a.PrintJSON([]byte(strings.TrimSpace(applyschema.JSON)))

@@ -22,6 +22,7 @@ type applyRun struct {
 	c         *cli.Client
 	dry, diff bool
 	message   string
+	allowed   survivalFlags
 	// all are the documents in write order, and results those that were written.
 	all     []applied
 	results []applyResult

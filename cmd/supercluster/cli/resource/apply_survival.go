@@ -2,8 +2,11 @@ package resource
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
@@ -14,9 +17,48 @@ import (
 // survivalStall is how long `apply` waits for a change of `survive` that makes no progress.
 const survivalStall = 2 * time.Minute
 
+// survivalFlags allow the changes that an outdated document would otherwise make by accident.
+type survivalFlags struct{ memberChange, surviveNode bool }
+
+func addSurvivalFlags(cmd *cobra.Command) *survivalFlags {
+	f := &survivalFlags{}
+	cmd.Flags().BoolVar(&f.memberChange, "allow-member-change", false, "let a namespace change the members of the group for all namespaces")
+	cmd.Flags().BoolVar(&f.surviveNode, "allow-survive-node", false, "let a namespace that survives its region leave the group")
+	return f
+}
+
+// checkSameMembers fails if two documents name different members, because all surviving namespaces of a region share one group.
+func checkSameMembers(all []applied) error {
+	var naming []*applied
+	for i := range all {
+		x := &all[i]
+		n, _ := x.message.(*pb.Namespace)
+		if n.GetSurvive() != pb.Survive_SURVIVE_REGION || len(n.GetRegions()) == 0 && n.GetWitness() == "" {
+			continue
+		}
+		for _, other := range naming {
+			o := other.message.(*pb.Namespace)
+			both := len(n.GetRegions()) > 0 && len(o.GetRegions()) > 0
+			if n.GetWitness() != o.GetWitness() || both && registry.DescribeMembers(n) != registry.DescribeMembers(o) {
+				text := fmt.Sprintf("it has %s, but namespace %s has %s",
+					registry.DescribeMembers(n), other.name, registry.DescribeMembers(o))
+				return fault.New(fault.Invalid, "%s", x.problem(text)).
+					WithHint("all surviving namespaces share one group; give them the same members, or name those in only one document")
+			}
+		}
+		if len(naming) == 0 || len(naming) == 1 && len(n.GetRegions()) > 0 { // the others agree with these
+			naming = append(naming, x)
+		}
+	}
+	return nil
+}
+
 // takeSurvival moves the fields about survival out of the namespace documents, because no write of a namespace can change them.
 // It checks the changes of the namespaces that exist.
 func (r *applyRun) takeSurvival(ctx context.Context, all []applied) error {
+	if err := checkSameMembers(all); err != nil {
+		return err
+	}
 	for i := range all {
 		x := &all[i]
 		n, ok := x.message.(*pb.Namespace)
@@ -44,20 +86,29 @@ func (r *applyRun) checkSurvival(ctx context.Context, x *applied, wanted *pb.Nam
 	}
 	x.survival = wanted
 	// For a new namespace, the call only shows whether the server has it and the caller may use it.
-	_, failed := pb.NewMoveServiceClient(r.c.Conn).SetSurvival(ctx, x.survivalRequest(true))
+	req := r.survivalRequest(x)
+	plan, failed := pb.NewMoveServiceClient(r.c.Conn).SetSurvival(ctx, req)
 	switch {
 	case unknownMethod(failed):
 		return fault.New(fault.Unsupported, "the server runs a version that does not support `survive`").WithHint("upgrade the region first")
 	case err != nil && fault.Is(failed, fault.NotFound):
 		return nil
+	case failed != nil:
+		return failed
 	}
-	return failed
+	if err := checkAllowed(stored.GetResource().GetNamespace(), req, plan); err != nil {
+		return err
+	}
+	r.a.Warn(x.kind.Name(), x.name, plan.GetProgress().GetWarnings())
+	return nil
 }
 
-func (x *applied) survivalRequest(dryRun bool) *pb.SetSurvivalRequest {
+// survivalRequest returns the request for a dry run.
+func (r *applyRun) survivalRequest(x *applied) *pb.SetSurvivalRequest {
 	ref := x.item().Ref
 	return &pb.SetSurvivalRequest{
-		Tenant: ref.Tenant, Namespace: ref.Name, DryRun: dryRun,
+		Tenant: ref.Tenant, Namespace: ref.Name, DryRun: true,
+		AllowMemberChange: r.allowed.memberChange, AllowSurviveNode: r.allowed.surviveNode,
 		Survive: x.survival.GetSurvive(), Regions: x.survival.GetRegions(), Witness: x.survival.GetWitness(),
 	}
 }
@@ -99,7 +150,7 @@ func (r *applyRun) changeSurvival(ctx context.Context) error {
 
 // setSurvival checks a change, federates the namespace if necessary, and waits for the change.
 func (r *applyRun) setSurvival(ctx context.Context, x applied) error {
-	req, seen, since := x.survivalRequest(true), map[string]bool{}, time.Now()
+	req, seen, since := r.survivalRequest(&x), map[string]bool{}, time.Now()
 	for {
 		call, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 		resp, err := pb.NewMoveServiceClient(r.c.Conn).SetSurvival(call, req)
