@@ -10,6 +10,7 @@ import (
 	"supercluster/api/keyspace"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/failover"
 )
 
 // exact is the cause of a fault that clients must receive as one of etcd's own errors.
@@ -70,7 +71,8 @@ func ToGRPC(err error) error {
 			return row.etcd
 		}
 	}
-	if etcdError, ok := byKind[status.Public(err).Kind]; ok && !tooMany(err) {
+	// A refusal has the code of "no leader" too, but its text says where the data is.
+	if etcdError, ok := byKind[status.Public(err).Kind]; ok && !tooMany(err) && !failover.Refused(err) {
 		return etcdError
 	}
 	converted := grpcstatus.Convert(status.ToGRPC(err))
