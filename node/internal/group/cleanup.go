@@ -20,7 +20,8 @@ import (
 func (h *Host) removeReplaced(ctx context.Context, r *replica, f folder, created int64) error {
 	all, err := f.replicas()
 	for _, other := range all {
-		if dir := f.replicaDir(other); other < created {
+		dir := f.replicaDir(other)
+		if other < created {
 			err = errors.Join(err, h.removeUnlessAhead(ctx, dir, r.store.Lacks))
 		}
 	}
@@ -144,7 +145,8 @@ func removeAllButKept(dir string) error {
 	}
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if path := filepath.Join(dir, e.Name()); e.IsDir() {
+		path := filepath.Join(dir, e.Name())
+		if e.IsDir() {
 			err = errors.Join(err, removeAllButKept(path))
 		} else {
 			err = errors.Join(err, os.Remove(path))

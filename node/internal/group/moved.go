@@ -116,7 +116,8 @@ func (h *Host) noteFollower(ctx context.Context, from [16]byte, ns registry.Name
 	case h.cfg.Region.Status().FeatureLevel < record.LevelSafeDefaults:
 		return waiting("region %s has not finished its upgrade", h.name(h.self))
 	}
-	if m.Followers = without(m.Followers, []string{id}); follows {
+	m.Followers = without(m.Followers, []string{id})
+	if follows {
 		m.Followers = append(m.Followers, id)
 	}
 	return h.storeMoved(ctx, m, "region "+h.name(id))
@@ -147,7 +148,8 @@ func (h *Host) Release(ctx context.Context, req *pb.ReleaseNamespaceRequest, pri
 		if m.To == "" || m.Released {
 			return nil
 		}
-		if resp.Home, m.Released = h.name(m.To), true; req.GetDryRun() {
+		resp.Home, m.Released = h.name(m.To), true
+		if req.GetDryRun() {
 			return nil
 		}
 		if err := h.storeMoved(ctx, m, principal); !errors.Is(err, errChanged) {
