@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"supercluster/internal/base/fault"
@@ -34,4 +35,14 @@ func VisibleLines(text string) string {
 		}
 	}
 	return b.String()
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:@=+-]+$`)
+
+// ShellWord quotes text for a command that users copy.
+func ShellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

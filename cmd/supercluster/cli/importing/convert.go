@@ -3,7 +3,6 @@ package importing
 import (
 	"cmp"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -238,7 +237,7 @@ func verdictTable(r *conversion.Report, result *conversion.Result, directory str
 
 // envoySteps returns the commands that apply an import to a region and configure Envoy.
 func envoySteps(r *conversion.Result, directory string, paths []string) []string {
-	steps := []string{"supercluster apply -f " + shellWord(directory)}
+	steps := []string{"supercluster apply -f " + cli.ShellWord(directory)}
 	if needsAuthServer(r) {
 		steps = append(steps, "supercluster auth   # verifies the credentials of access policies; see docs/traffic/auth-server.md")
 	}
@@ -265,18 +264,8 @@ func shellFlag(name string, values ...string) string {
 	var b strings.Builder
 	for _, value := range values {
 		if value != "" {
-			b.WriteString(" " + name + " " + shellWord(value))
+			b.WriteString(" " + name + " " + cli.ShellWord(value))
 		}
 	}
 	return b.String()
-}
-
-var plainWord = regexp.MustCompile(`^[\w./:@=+-]+$`)
-
-// shellWord quotes text for a command that users copy.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

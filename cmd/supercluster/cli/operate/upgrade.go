@@ -15,6 +15,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
+	"supercluster/region/record"
 	"supercluster/region/roster"
 )
 
@@ -59,6 +60,10 @@ type upgradeVerdict struct {
 	FeatureLevel uint32 `json:"feature_level"`
 	// Warnings do not change the verdict.
 	Warnings []string `json:"warnings,omitempty"`
+	// Affected lists the records that changed defaults affect. They do not change the verdict either.
+	Affected []affectedRecord `json:"affected,omitempty"`
+	// Unchecked says which records could not be read for that list.
+	Unchecked []string `json:"unchecked,omitempty"`
 }
 
 func upgradeCheckCommand(a *cli.App) *cobra.Command {
@@ -68,12 +73,16 @@ func upgradeCheckCommand(a *cli.App) *cobra.Command {
 this binary; the leader comes last. It is safe to stop, and the exit code is 0, if all other nodes are up to date and
 form a majority, and no member is joining or leaving. A voter does not wait for standbys and read replicas.
 
+Until the upgrade is finished, it also lists the records that a changed default affects, each with the command that
+keeps the former behavior or adapts to the new one. It fails if it cannot read them all, unless --force is set.
+
 Each node is queried at its own gRPC address and can run the previous version. See docs/operations/upgrade.md for the
 procedure.`,
 		Example: "  supercluster upgrade check\n  supercluster upgrade check n2 --wait 2m",
 	}
 	wait := cmd.Flags().Duration("wait", 0, "maximum time to wait until the node is safe to stop")
 	to := cmd.Flags().String("to", "", "target version (defaults to the version of this binary)")
+	force := cmd.Flags().Bool("force", false, "succeed even if some records cannot be checked for changed defaults")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 && args[0] == "" {
 			return fault.Field("NODE", "is empty").WithHint("specify a node, or omit the argument")
@@ -88,14 +97,28 @@ procedure.`,
 			if err != nil {
 				return err
 			}
-			v.Warnings = append(v.Warnings, routeWarnings(a, cmd, v.FeatureLevel)...)
-			return printVerdict(a, &v)
+			if v.isUnfinished() {
+				if err := scanDefaults(a, cmd, &v); err != nil {
+					return err
+				}
+			}
+			return printVerdict(a, &v, *force)
 		}
 	}
 	return cmd
 }
 
-func printVerdict(a *cli.App, v *upgradeVerdict) error {
+// isUnfinished reports whether the changed defaults are still ahead. The level is 0 if no node has responded.
+func (v *upgradeVerdict) isUnfinished() bool {
+	return v.FeatureLevel > 0 && v.FeatureLevel < record.FeatureLevel
+}
+
+func printVerdict(a *cli.App, v *upgradeVerdict, force bool) error {
+	hint := "use --wait to retry until the check passes"
+	if v.OK && len(v.Unchecked) > 0 && !force {
+		v.OK, v.Verdict = false, "not all records could be checked for changed defaults"
+		hint = "use credentials that can read all tenants, or pass --force to continue without that check"
+	}
 	t := cli.Table{Header: []string{"NODE", "ROLE", "VERSION", "STATE"}}
 	for _, n := range v.Nodes {
 		role := string(n.Role)
@@ -107,13 +130,19 @@ func printVerdict(a *cli.App, v *upgradeVerdict) error {
 	for _, w := range v.Warnings {
 		a.Remark("warning: %s", w)
 	}
+	for _, problem := range v.Unchecked {
+		a.Remark("not checked: %s", problem)
+	}
+	if v.isUnfinished() {
+		describeAffected(&t, v)
+	}
 	if v.OK {
 		t.Note("%s", v.Verdict)
 	}
 	if err := a.PrintPlain(v, &t); err != nil || v.OK {
 		return err
 	}
-	return fault.New(fault.Conflict, "%s", v.Verdict).WithHint("use --wait to retry until the check passes")
+	return fault.New(fault.Conflict, "%s", v.Verdict).WithHint("%s", hint)
 }
 
 func checkUpgrade(a *cli.App, cmd *cobra.Command, node, version string) (v upgradeVerdict, err error) {

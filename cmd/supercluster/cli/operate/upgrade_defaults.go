@@ -1,0 +1,118 @@
+package operate
+
+import (
+	"fmt"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/registry"
+)
+
+// changedDefaults lists the defaults that differ from the previous release and that affect stored records. Each has a row
+// in docs/operations/upgrade.md. The list starts empty after each release.
+func changedDefaults() []changedDefault {
+	return []changedDefault{
+		{name: "backup-encryption", inRegion: findBackups},
+		{name: "group-members", inRegion: findSurvivingNamespaces},
+		{name: "service-tls", inNamespace: findServicesWithTLS},
+		{name: "secret-settings", inNamespace: findSecretSettings},
+		{name: "running-rollout", inNamespace: findRunningRollouts},
+		{name: "etcd-snapshot", inTenant: findEtcdUsers},
+	}
+}
+
+// inNamespace returns how a record is listed, and the arguments that select it in a command.
+func inNamespace(n *pb.Namespace, kind, name string) (record, arguments string) {
+	record = fmt.Sprintf("%s %s/%s/%s", kind, n.GetTenant(), n.GetName(), name)
+	return record, fmt.Sprintf("%s %s -t %s -n %s", kind, cli.ShellWord(name), n.GetTenant(), n.GetName())
+}
+
+func findBackups(s *defaultsScan) error {
+	status, err := scanCall(s, s.client.Cluster.GetStatus, &pb.GetStatusRequest{})
+	if err != nil {
+		return err
+	}
+	region := "region " + status.GetRegion()
+	scheduled := "These schedules will be encrypted for the region's key, which a restore then requires. To keep plaintext, run after the upgrade"
+	if key := status.GetSecrets(); key.GetKeyId() != "" || key.GetKms() != "" {
+		s.report(region, "`backup create` will encrypt for the region's key, so keep a copy of that key. To keep plaintext, run",
+			"supercluster backup create --plaintext --out DIR")
+	} else {
+		s.report(region, "`backup create` will require --recipient or --plaintext, because the region has no key",
+			`supercluster backup create --recipient "$(supercluster backup keygen backup.key)" --out DIR`)
+		scheduled = "These schedules continue in plaintext, but their documents will be rejected unless they say so. Run after the upgrade"
+	}
+	schedules, err := s.resources("backup-schedule", nil)
+	for _, r := range schedules {
+		if schedule := r.GetBackupSchedule(); len(schedule.GetRecipients()) == 0 && !schedule.GetPlaintext() {
+			record := "backup-schedule " + schedule.GetName()
+			s.report(record, scheduled, fmt.Sprintf("{ supercluster get %s -o yaml; echo 'plaintext: true'; } | supercluster apply -f -", record))
+		}
+	}
+	return err
+}
+
+func findSurvivingNamespaces(s *defaultsScan) error {
+	federation, err := scanCall(s, s.client.Federation.GetFederation, &pb.GetFederationRequest{})
+	for _, n := range federation.GetGroup().GetNamespaces() {
+		s.report(fmt.Sprintf("namespace %s/%s", n.GetTenant(), n.GetNamespace()),
+			"A document that changes the group's members or turns `survive` off will be rejected. Compare your files with",
+			fmt.Sprintf("supercluster get namespace %s -t %s -o yaml", n.GetNamespace(), n.GetTenant()))
+	}
+	return err
+}
+
+func findServicesWithTLS(s *defaultsScan, n *pb.Namespace) error {
+	services, err := s.resources("service", n)
+	for _, r := range services {
+		// A route with `to` writes its whole service itself.
+		if service := r.GetService(); service.GetTls() != nil && service.GetMetadata()[registry.RouteMark] == "" {
+			record, arguments := inNamespace(n, "service", service.GetName())
+			s.report(record, "A document that omits `tls` will be rejected. Copy the setting to your files from",
+				"supercluster get "+arguments+" -o yaml")
+		}
+	}
+	return err
+}
+
+func findSecretSettings(s *defaultsScan, n *pb.Namespace) error {
+	secrets, err := s.resources("secret", n)
+	for _, r := range secrets {
+		secret := r.GetSecret()
+		if secret.GetStatus().GetHome() == "" && (len(secret.GetRegions()) > 0 || secret.GetRotation() != nil) {
+			record, arguments := inNamespace(n, "secret", secret.GetName())
+			s.report(record, "A document that omits `regions` or `rotation` will be rejected. Copy the settings to your files from",
+				"supercluster get "+arguments+" -o yaml")
+		}
+	}
+	return err
+}
+
+func findRunningRollouts(s *defaultsScan, n *pb.Namespace) error {
+	request := &pb.ListRolloutsRequest{Tenant: n.GetTenant(), Namespace: n.GetName()}
+	rollouts, err := scanList(s, s.client.Rollouts.ListRollouts, request, (*pb.ListRolloutsResponse).GetRollouts)
+	for _, r := range rollouts {
+		if r.GetState() == pb.RolloutState_ROLLOUT_STATE_RUNNING || r.GetState() == pb.RolloutState_ROLLOUT_STATE_WAITING {
+			record, arguments := inNamespace(n, r.GetKind(), r.GetName())
+			s.report(record, "Another write of these policies will be a conflict until their rollouts end. To end one, run",
+				"supercluster rollout stop "+arguments)
+		}
+	}
+	return err
+}
+
+func findEtcdUsers(s *defaultsScan, tenant string) error {
+	request := &pb.ListTokensRequest{Tenant: tenant, All: true}
+	credentials, err := scanList(s, s.client.RBAC.ListTokens, request, (*pb.ListTokensResponse).GetTokens)
+	var namespaces []string
+	for _, c := range credentials {
+		if c.GetApi() == "etcd" && c.GetName() != "root" && !slices.Contains(namespaces, c.GetNamespace()) {
+			namespaces = append(namespaces, c.GetNamespace())
+			s.report(fmt.Sprintf("namespace %s/%s", tenant, c.GetNamespace()),
+				"While etcd's authentication is enabled, a snapshot will require the role root. In your backup jobs, use",
+				"etcdctl --user root snapshot save FILE")
+		}
+	}
+	return err
+}
