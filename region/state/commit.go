@@ -104,7 +104,7 @@ func (m *machine) writeVersion(c *change) error {
 	if m.history(k.Kind) {
 		return m.keepHistory(c)
 	}
-	if c.record.Deleted && erases(k.Kind) && m.head.Level >= record.LevelSafeDefaults {
+	if c.record.Deleted && erases(k) && m.head.Level >= record.LevelSafeDefaults {
 		if err := m.erase(k); err != nil {
 			return err
 		}

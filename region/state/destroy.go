@@ -11,8 +11,11 @@ import (
 const stagedSuffix = "\x000000000000000000"
 
 // erases reports whether the deletion of a record also removes its values from the history, from LevelSafeDefaults on. These
-// records hold the data keys of secrets.
-func erases(k record.Kind) bool { return k == record.KindSecretValue || k == record.KindSecretReplica }
+// records hold the data keys of secret versions. The metadata of a replica, whose name has no version, stays: a restored region
+// reads its history to learn that a secret was withdrawn.
+func erases(k record.Key) bool {
+	return k.Kind == record.KindSecretValue || k.Kind == record.KindSecretReplica && strings.Contains(k.Name, "\x00")
+}
 
 // erase empties the values of all rows that a record has had since its last deletion. The rows stay, because transaction rows
 // refer to them. There is more than one if the record was encrypted again.
