@@ -147,6 +147,34 @@ func (r *Region) Dispensable() bool {
 	return others > voters/2
 }
 
+// OthersFollow reports whether the other voters that follow the leader's log are a majority. It is stricter than Dispensable: a
+// voter with entries that the leader has lost is heard too, but is about to stop.
+func (r *Region) OthersFollow(ctx context.Context) bool {
+	p := r.parts.Load()
+	if p == nil || !r.Dispensable() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.timeout().Extend(2*reportWithin, 2))
+	defer cancel()
+	voters := p.folder.Roster().Voters()
+	reports := r.members.reports(ctx, voters)
+	if p.node.Linearize(ctx) != nil {
+		return false
+	}
+	own, err := p.store.Summary()
+	if err != nil {
+		return false
+	}
+	others := 0
+	for _, v := range voters {
+		report := reports[v.Replica]
+		if v.Replica != p.folder.Replica() && !v.Leaving && report.UpToDate && report.Applied <= own.AppliedIndex {
+			others++
+		}
+	}
+	return others > len(voters)/2
+}
+
 // zonesHeard counts the zones of a group in which this node hears a member.
 func (r *Region) zonesHeard() int {
 	var zones []string

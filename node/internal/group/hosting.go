@@ -190,7 +190,7 @@ func (h *Host) fetchIdentity(ctx context.Context, doc *pb.Region, t transport, d
 // renew has the group admit a successor of a running replica. The replica keeps its vote while the others are no majority,
 // because they could not remove it, and the group would stop.
 func (h *Host) renew(ctx context.Context, doc *pb.Region, t transport, created int64) bool {
-	if r := h.replica.Load(); r == nil || !r.store.Dispensable() {
+	if r := h.replica.Load(); r == nil || !r.store.OthersFollow(ctx) {
 		return false
 	}
 	dir := t.history.folder.replicaDir(max(successor(created), h.fence().FencedAt))

@@ -136,7 +136,9 @@ func scanCall[Request, Response any](
 func scanList[Request proto.Message, Response interface{ GetNextPageToken() string }, Item any](
 	s *defaultsScan, call func(context.Context, Request, ...grpc.CallOption) (Response, error), request Request, items func(Response) []Item,
 ) ([]Item, error) {
-	page := func(_ context.Context, r Request, _ ...grpc.CallOption) (Response, error) { return scanCall(s, call, r) }
+	page := func(_ context.Context, r Request, _ ...grpc.CallOption) (Response, error) {
+		return scanCall(s, call, r)
+	}
 	all, _, err := cli.ListAll(s.ctx, page, request, items)
 	return all, err
 }
