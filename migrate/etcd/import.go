@@ -245,11 +245,9 @@ func (im *importer) conclude(p *pass) error {
 // finish hands the namespace over to its clients. It also runs after a failed verification, because
 // clients may have moved already, and a repeated command must not undo their writes.
 func (im *importer) finish(ctx context.Context, p *pass) (err error) {
-	switch now, err := im.source.revision(ctx, im.Prefix); {
-	case err != nil:
-		im.report.warn("cannot check whether etcd has changed since revision %d: %s", p.revision, message(err))
-	case now > p.revision && !im.shared:
-		im.warnOfChanges(ctx, p, now)
+	now, unchecked := im.source.revision(ctx, im.Prefix)
+	if unchecked == nil && now > p.revision && !im.shared {
+		unchecked = im.warnOfChanges(ctx, p, now)
 		if err := im.stayAhead(ctx, now); err != nil {
 			return err
 		}
@@ -263,13 +261,17 @@ func (im *importer) finish(ctx context.Context, p *pass) (err error) {
 	if im.report.Revision, err = im.d.compact(ctx); err != nil {
 		return err
 	}
-	return im.checkLeases(ctx) // clients get a whole TTL to take over
+	if err := im.checkLeases(ctx); err != nil || unchecked == nil { // clients get a whole TTL to take over
+		return err
+	}
+	return fault.New(fault.Conflict, "the keys were copied, but it is unknown whether etcd has changed since revision %d: %s",
+		p.revision, message(unchecked)).WithHint("when etcd responds, compare both sides with --verify")
 }
 
 var errChanged = errors.New("the keys have changed")
 
 // warnOfChanges warns if the selected keys have changed between a pass and a later revision.
-func (im *importer) warnOfChanges(ctx context.Context, p *pass, now int64) {
+func (im *importer) warnOfChanges(ctx context.Context, p *pass, now int64) error {
 	keys, err := int64(0), errChanged
 	if im.Prefix != "" {
 		err = im.source.scan(ctx, im.Prefix, now, func(kv *mvccpb.KeyValue) error {
@@ -283,6 +285,7 @@ func (im *importer) warnOfChanges(ctx context.Context, p *pass, now int64) {
 	case errors.Is(err, errChanged), err == nil && keys != p.Keys:
 		im.report.warn("etcd is still being written to: it is at revision %d, and changes after revision %d were not copied", now, p.revision)
 	case err != nil:
-		im.report.warn("cannot check whether etcd has changed since revision %d: %s", p.revision, message(err))
+		return err
 	}
+	return nil
 }

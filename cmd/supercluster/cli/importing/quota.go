@@ -19,10 +19,6 @@ func checkQuota(ctx context.Context, a *cli.App, c *cli.Client, g growth) error 
 	tenant := cmp.Or(c.Tenant, "default")
 	req := &pb.GetTenantQuotaRequest{Tenant: tenant, Namespace: cmp.Or(c.Namespace, "default")}
 	res, err := pb.NewQuotaServiceClient(c.Conn).GetTenantQuota(ctx, req)
-	if fault.Is(err, fault.Denied) {
-		a.Remark("warning: the quota was not checked: %v", err)
-		return nil
-	}
 	check := func(what string, usage *pb.QuotaUsage, added int) error {
 		if added <= 0 || usage.GetLimit() == 0 || usage.GetUsed()+uint64(added) <= usage.GetLimit() {
 			return nil

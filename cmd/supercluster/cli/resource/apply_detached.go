@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -74,7 +73,6 @@ func (p *pruner) checkDetachedGuards(ctx context.Context, obsolete []registry.Re
 		if !isEntry(x.item().Ref) {
 			continue
 		}
-		strict := p.r.prune || p.r.backends[serviceOfRoute(x.item().Ref)].isWanted()
 		stored, err := p.storedEntry(ctx, x.item().Ref, entries)
 		if err == nil && stored.Message == nil {
 			err = p.checkRenamed(ctx, x, leaving)
@@ -83,11 +81,8 @@ func (p *pruner) checkDetachedGuards(ctx context.Context, obsolete []registry.Re
 			p.warnOfNarrowed(ctx, x, stored, leaving)
 			err = p.checkEntry(ctx, x, stored, pruned, leaving)
 		}
-		if err != nil && (fault.Is(err, fault.Invalid) || strict && !p.r.dry) { // other runs do not depend on these reads
+		if err != nil {
 			return err
-		} else if err != nil {
-			p.r.a.Remark("warning: cannot check whether routes keep the policies of their services: %s", cli.ErrorText(err))
-			break
 		}
 	}
 	p.warnOfAbandoned(ctx, leaving)

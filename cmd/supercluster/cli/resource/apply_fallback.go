@@ -18,7 +18,9 @@ func (r *applyRun) planWithoutServer(ctx context.Context, all []applied) ([]appl
 		return nil, err
 	}
 	if r.dry {
-		dryRun(ctx, r.a, r.c, all)
+		if err := dryRun(ctx, r.a, r.c, all); err != nil {
+			return nil, err
+		}
 	}
 	steps := make([]applyStep, len(all))
 	for i := range all {

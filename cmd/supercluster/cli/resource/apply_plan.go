@@ -46,11 +46,8 @@ func (r *applyRun) plan(ctx context.Context, all []applied) ([]applyStep, error)
 		e, _ := fault.As(err)
 		// A role may allow only some of the documents, and writing them one by one would apply a part.
 		cannot := unknownMethod(err) || fault.Is(err, fault.Denied) && e.Field == "" && !r.c.HasToken
-		if !cannot && (!r.dry || !fault.KindOf(err).Retryable() && !fault.Is(err, fault.Deadline)) {
-			return nil, r.stopped(err, x)
-		}
 		if !cannot {
-			r.a.Remark("warning: the server did not validate the documents: %s", cli.ErrorText(err))
+			return nil, r.stopped(err, x)
 		}
 		return r.planWithoutServer(ctx, all)
 	}

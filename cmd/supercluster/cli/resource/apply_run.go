@@ -82,7 +82,7 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 	if all, err = expand(kept); err != nil {
 		return err
 	}
-	if err := checkPlaces(ctx, r.a, r.c, all, r.dry); err != nil {
+	if err := checkPlaces(ctx, r.a, r.c, all); err != nil {
 		return err
 	}
 	if err := r.checkFields(ctx, all); err != nil {

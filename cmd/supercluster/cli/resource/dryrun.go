@@ -28,7 +28,7 @@ type planned struct {
 type serviceAt struct{ namespace, service string }
 
 // dryRun prints the warnings that writing some documents would give.
-func dryRun(ctx context.Context, a *cli.App, c *cli.Client, all []applied) {
+func dryRun(ctx context.Context, a *cli.App, c *cli.Client, all []applied) error {
 	spaces, order := map[registry.NamespaceKey]*planned{}, []registry.NamespaceKey(nil)
 	for _, x := range all {
 		m, ok := x.message.(interface{ GetTenant() string })
@@ -46,10 +46,10 @@ func dryRun(ctx context.Context, a *cli.App, c *cli.Client, all []applied) {
 			continue
 		}
 		if err := dryRunIn(ctx, a, c, k, spaces[k]); err != nil {
-			a.Remark("warning: cannot compare the documents with the server's state: %s", cli.ErrorText(err))
-			return
+			return addHint(err, "a dry run compares the documents with the server's state")
 		}
 	}
+	return nil
 }
 
 func (s *planned) add(x applied) {

@@ -29,7 +29,7 @@ func (x *applied) space() (registry.NamespaceKey, bool) {
 }
 
 // checkPlaces refuses documents for tenants and namespaces that neither the documents nor the server have.
-func checkPlaces(ctx context.Context, a *cli.App, c *cli.Client, all []applied, dry bool) error {
+func checkPlaces(ctx context.Context, a *cli.App, c *cli.Client, all []applied) error {
 	missing := map[registry.NamespaceKey]string{} // why, by namespace; empty: it is there
 	for _, x := range all {
 		switch m := x.message.(type) {
@@ -48,10 +48,7 @@ func checkPlaces(ctx context.Context, a *cli.App, c *cli.Client, all []applied, 
 		why, known := missing[k]
 		if !known {
 			var err error
-			if why, err = missingNamespace(ctx, a, c, k); err != nil && dry {
-				a.Remark("warning: cannot check whether the tenants and namespaces exist: %s", cli.ErrorText(err))
-				return nil
-			} else if err != nil {
+			if why, err = missingNamespace(ctx, a, c, k); err != nil {
 				return stopped(err, 0, len(all), x)
 			}
 			missing[k] = why

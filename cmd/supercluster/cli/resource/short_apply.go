@@ -8,7 +8,6 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -29,10 +28,8 @@ func (r *applyRun) claimBackends(ctx context.Context, all []applied) ([]applied,
 		service, _ := x.service()
 		if x.kind == record.KindService { // it precedes its instances
 			stored, err := r.readBackends(ctx, service)
-			if err != nil && !r.dry {
+			if err != nil {
 				return nil, addHint(err, x.problem("the service must be read first")+"; nothing was written")
-			} else if err != nil {
-				r.a.Remark("warning: %s", x.problem("cannot compare it with the stored service: "+cli.ErrorText(err)))
 			}
 			r.backends[service], stored.wanted = stored, x.message.(*pb.Service)
 			found.addIfAny(x, r.claimService(ctx, stored))
