@@ -45,7 +45,10 @@ func TestVersionAt(t *testing.T) {
 	}
 	deleted := theirs(30, 12)
 	deleted.Deleted = true
-	versions := []record.Record{deleted, theirs(29, 12), theirs(28, 12), theirs(27, 9), {ModifyRevision: 9}, {ModifyRevision: 5}}
+	var versions []registry.Version
+	for _, r := range []record.Record{deleted, theirs(29, 12), theirs(28, 12), theirs(27, 9), {ModifyRevision: 9}, {ModifyRevision: 5}} {
+		versions = append(versions, registry.Version{Record: r})
+	}
 	for revision, want := range map[uint64]uint64{12: 29, 5: 5, 28: 28, 7: 0} {
 		got, err := e.versionAt(registry.Ref{Kind: record.KindConfig, Name: "a"}, versions, revision)
 		if err != nil || got == nil && want != 0 || got != nil && got.ModifyRevision != want {

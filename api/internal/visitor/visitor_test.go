@@ -9,11 +9,12 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/failover"
 	"supercluster/internal/protocol/regioninfo"
+	"supercluster/registry"
 	"supercluster/registry/access"
 )
 
 func visit(to string, revisions bool) *Visit {
-	g := &Guard{Region: to}
+	g := &Guard{Region: to, View: func() *registry.View { return registry.Empty(to) }}
 	return &Visit{Visitor: &core.Visitor{Region: "dc1"}, guard: g, revisions: revisions}
 }
 

@@ -47,7 +47,7 @@ func findBackups(s *defaultsScan) error {
 	for _, r := range schedules {
 		if schedule := r.GetBackupSchedule(); len(schedule.GetRecipients()) == 0 && !schedule.GetPlaintext() {
 			record := "backup-schedule " + schedule.GetName()
-			s.report(record, scheduled, fmt.Sprintf("{ supercluster get %s -o yaml; echo 'plaintext: true'; } | supercluster apply -f -", record))
+			s.report(record, scheduled, fmt.Sprintf("{ supercluster get %s; echo 'plaintext: true'; } | supercluster apply -f -", record))
 		}
 	}
 	return err
@@ -58,7 +58,7 @@ func findSurvivingNamespaces(s *defaultsScan) error {
 	for _, n := range federation.GetGroup().GetNamespaces() {
 		s.report(fmt.Sprintf("namespace %s/%s", n.GetTenant(), n.GetNamespace()),
 			"A document that changes the group's members or turns `survive` off will be rejected. Compare your files with",
-			fmt.Sprintf("supercluster get namespace %s -t %s -o yaml", n.GetNamespace(), n.GetTenant()))
+			fmt.Sprintf("supercluster get namespace %s -t %s", n.GetNamespace(), n.GetTenant()))
 	}
 	return err
 }
@@ -70,7 +70,7 @@ func findServicesWithTLS(s *defaultsScan, n *pb.Namespace) error {
 		if service := r.GetService(); service.GetTls() != nil && service.GetMetadata()[registry.RouteMark] == "" {
 			record, arguments := inNamespace(n, "service", service.GetName())
 			s.report(record, "A document that omits `tls` will be rejected. Copy the setting to your files from",
-				"supercluster get "+arguments+" -o yaml")
+				"supercluster get "+arguments)
 		}
 	}
 	return err
@@ -83,7 +83,7 @@ func findSecretSettings(s *defaultsScan, n *pb.Namespace) error {
 		if secret.GetStatus().GetHome() == "" && (len(secret.GetRegions()) > 0 || secret.GetRotation() != nil) {
 			record, arguments := inNamespace(n, "secret", secret.GetName())
 			s.report(record, "A document that omits `regions` or `rotation` will be rejected. Copy the settings to your files from",
-				"supercluster get "+arguments+" -o yaml")
+				"supercluster get "+arguments)
 		}
 	}
 	return err
