@@ -88,8 +88,8 @@ If the response to a write is lost, the error kind is ´outcome-unknown´: the w
 sets ´options.request_id´ can be retried with the same ID and is applied only once. If the write had no ID, read the
 record to check.
 
-The ID identifies the write, not its content. If a write with that ID was already applied, the region writes nothing,
-regardless of the rest of the request, and sets ´header.duplicate´ in the response.
+An ID belongs to one request. If that request was already applied, the region writes nothing, and sets ´header.duplicate´ in the
+response. A [different request](api.md#idempotent-retries) with the same ID fails with ´conflict´.
 
 Every command that writes accepts ´--request-id´. Without the flag, the command generates an ID and prints it in the
 error if the outcome is unknown; repeat the command with that ID. ´apply´ derives the ID of each transaction from the
