@@ -1,6 +1,8 @@
 package feed
 
 import (
+	"slices"
+
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -223,14 +225,27 @@ func (e *Exporter) message(r state.Reader, now, age int64, snapshot func() (stat
 	case refused != 0:
 		return e.server.refuse(r, &st, p, refused)
 	case all: // the log was trimmed, or a new incarnation began
-		if err := e.begin(snapshot); err != nil {
-			return nil, err
-		}
-		return e.chunk(now)
+		return e.firstChunk(now, snapshot)
 	case e.sent == st.state.Position:
 		return e.idle(r, &st, now, age)
 	}
-	return e.batch(r, &st, now, age)
+	return e.batch(r, &st, now, age, snapshot)
+}
+
+// firstChunk starts a snapshot for a receiver that cannot be served from the log.
+func (e *Exporter) firstChunk(now int64, snapshot func() (state.Reader, func())) (*Message, error) {
+	if err := e.begin(snapshot); err != nil {
+		return nil, err
+	}
+	return e.chunk(now)
+}
+
+// sendable returns the rows before the first one that has lost a secret version, and whether there is such a row.
+func sendable(rows []state.FeedLogEntry) (_ []state.FeedLogEntry, erased bool) {
+	if i := slices.IndexFunc(rows, func(row state.FeedLogEntry) bool { return row.Erased }); i >= 0 {
+		return rows[:i], true
+	}
+	return rows, false
 }
 
 // end refuses the rest of a snapshot: what is being sent is as it was, whether it may be sent is as it is now.
@@ -274,19 +289,26 @@ func (s *Server) documentOf(st *channelState, region [16]byte) []byte {
 	return record.AppendChannelDocument(nil, &doc)
 }
 
-// batch sends records from the log. An imported channel is cut where a signed head closes it.
-func (e *Exporter) batch(r state.Reader, st *channelState, now, age int64) (*Message, error) {
+// batch sends records from the log. An imported channel is cut where a signed head closes it. Only a snapshot leads past an erased row.
+func (e *Exporter) batch(r state.Reader, st *channelState, now, age int64, snapshot func() (state.Reader, func())) (*Message, error) {
 	rows, err := state.FeedLog(r, st.alias, e.channel, &st.state, e.sent.Sequence, MaxBatchBytes)
-	if err != nil || len(rows) == 0 {
+	if err != nil {
 		return nil, err
 	}
 	b := &Batch{}
-	if st.alias == state.AliasSelf {
-		if b.Head, err = e.ownHead(r, st, &rows[len(rows)-1], now); err != nil {
-			return nil, err
-		}
-	} else if rows, b.Head, err = e.closed(r, st, rows); err != nil || len(rows) == 0 {
+	var erased bool
+	if st.alias != state.AliasSelf {
+		rows, b.Head, erased, err = e.closed(r, st, rows)
+	} else if rows, erased = sendable(rows); len(rows) > 0 {
+		b.Head, err = e.ownHead(r, st, &rows[len(rows)-1], now)
+	}
+	switch {
+	case err != nil:
 		return nil, err
+	case len(rows) == 0 && erased:
+		return e.firstChunk(now, snapshot)
+	case len(rows) == 0:
+		return nil, nil
 	}
 	for i := range rows {
 		b.Records = append(b.Records, rows[i].Record)
@@ -308,25 +330,28 @@ func (e *Exporter) ownHead(r state.Reader, st *channelState, row *state.FeedLogE
 }
 
 // closed cuts rows at the last one that a head closes. If none of them is closed, it reads on: a batch that came here in
-// one piece can be passed on in one.
-func (e *Exporter) closed(r state.Reader, st *channelState, rows []state.FeedLogEntry) ([]state.FeedLogEntry, []byte, error) {
-	for budget := MaxBatchBytes; ; budget *= 2 {
+// one piece can be passed on in one. It reports whether an erased row leaves nothing to send.
+func (e *Exporter) closed(
+	r state.Reader, st *channelState, rows []state.FeedLogEntry,
+) (_ []state.FeedLogEntry, head []byte, erased bool, err error) {
+	for budget := MaxBatchBytes; len(rows) > 0; budget *= 2 {
+		rows, erased = sendable(rows)
 		for i := len(rows) - 1; i >= 0; i-- {
 			if rows[i].Sequence == st.state.Position.Sequence {
-				return rows[:i+1], st.state.Head, nil
+				return rows[:i+1], st.state.Head, false, nil
 			}
 			if len(rows[i].Head) > 0 {
-				return rows[:i+1], rows[i].Head, nil
+				return rows[:i+1], rows[i].Head, false, nil
 			}
 		}
-		if budget > MaxMessageBytes {
-			return nil, nil, nil
+		if erased || budget > MaxMessageBytes {
+			break
 		}
-		var err error
 		if rows, err = state.FeedLog(r, st.alias, e.channel, &st.state, e.sent.Sequence, 2*budget); err != nil {
-			return nil, nil, err
+			return nil, nil, false, err
 		}
 	}
+	return nil, nil, erased, nil
 }
 
 // chunk sends the next part of a snapshot; after the last one the tail goes on from its head.

@@ -50,8 +50,9 @@ func (s *Server) Tail(r state.Reader, region [16]byte, channel uint32, before *T
 	if err != nil {
 		return nil, err
 	}
+	rows, _ = sendable(rows)
 	if n := len(rows); n == 0 && before.at != t.at || n > 0 && rows[n-1].Sequence != t.at.Sequence {
-		return t, nil // too much at once: receivers read the log themselves
+		return t, nil // too much at once, or an erased row: receivers read the log themselves
 	}
 	t.take(before, rows)
 	return t, nil

@@ -27,7 +27,7 @@ type logMark struct{ sequence, revision uint64 }
 type comparison int
 
 const (
-	trimmed comparison = iota // the peer's log starts later
+	trimmed comparison = iota // the peer's log starts later, or cannot be sent from there
 	matches
 	differs
 	ahead // the peer's log ends earlier
@@ -110,12 +110,8 @@ func (k *fork) readRevisions(r state.Reader, channel uint32, tip *record.FeedSta
 // logEntry returns an entry of one of this region's channels, or zero if it was trimmed. Unlike
 // state.FeedLog, it also finds those from before the current incarnation.
 func logEntry(r state.Reader, channel uint32, sequence uint64) (record.FeedRecord, error) {
-	value, found, err := r.Get(record.AppendFeedLogKey(nil, state.AliasSelf, channel, sequence))
+	row, found, err := state.FeedLogAt(r, state.AliasSelf, channel, sequence)
 	if err != nil || !found {
-		return record.FeedRecord{}, err
-	}
-	row, err := record.DecodeFeedLogRow(value)
-	if err != nil {
 		return record.FeedRecord{}, err
 	}
 	return record.DecodeFeedRecord(row.Record)

@@ -180,6 +180,9 @@ func (m *machine) setLogRow(alias, channel uint32, s *record.FeedState, row *rec
 func (m *machine) setExported(c *ownChannel, row *exportRow, sequence uint64) error {
 	s := &c.state
 	if row.was {
+		if err := m.eraseLogged(AliasSelf, c.doc.ID, s, row.before.Sequence, row.wire); err != nil {
+			return err
+		}
 		s.Digest.Remove(row.before.Element)
 		s.Records--
 	}

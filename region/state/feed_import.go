@@ -295,6 +295,9 @@ func (m *machine) putImported(in *inbound, sequence uint64, key, entry []byte) e
 	}
 	next := record.Imported{Sequence: sequence, Element: record.Element(key, entry), Entry: entry}
 	if found {
+		if err := m.eraseLogged(in.alias, in.channel, &in.state, old.Sequence, key); err != nil {
+			return err
+		}
 		in.forget(&old)
 	}
 	in.state.Digest.Add(next.Element)
@@ -334,6 +337,9 @@ func (in *inbound) forget(row *record.Imported) {
 func (m *machine) dropImported(in *inbound, key []byte) error {
 	old, found, err := m.replaced(in, key)
 	if err != nil || !found {
+		return err
+	}
+	if err := m.eraseLogged(in.alias, in.channel, &in.state, old.Sequence, key); err != nil {
 		return err
 	}
 	in.forget(&old)

@@ -24,6 +24,18 @@ func OwnHead(r Reader, region [16]byte, doc *record.Channel) (record.FeedHead, e
 type FeedLogEntry struct {
 	Sequence uint64
 	record.FeedLogRow
+	// Erased is set if a secret version was removed from the record. It can be decoded, but not sent.
+	Erased bool
+}
+
+// FeedLogAt reads one row of the log of a channel. Unlike FeedLog, it also finds those of an earlier incarnation.
+func FeedLogAt(r Reader, alias, channel uint32, sequence uint64) (FeedLogEntry, bool, error) {
+	value, found, err := r.Get(record.AppendFeedLogKey(nil, alias, channel, sequence))
+	if err != nil || !found {
+		return FeedLogEntry{}, false, err
+	}
+	row, err := decodeLogEntry(sequence, value)
+	return row, err == nil, err
 }
 
 // FeedLog reads the log of a channel after a sequence: at most maxBytes of records, but at least one if there is one.
@@ -40,12 +52,12 @@ func FeedLog(r Reader, alias, channel uint32, s *record.FeedState, after uint64,
 	for size := 0; size < maxBytes && it.Next(); {
 		sequence, err := record.DecodeFeedLogKey(it.Key())
 		if err == nil {
-			var row record.FeedLogRow
-			row, err = record.DecodeFeedLogRow(bytes.Clone(it.Value()))
+			var row FeedLogEntry
+			row, err = decodeLogEntry(sequence, it.Value())
 			if size += len(row.Record); size > maxBytes && len(rows) > 0 {
 				break
 			}
-			rows = append(rows, FeedLogEntry{sequence, row})
+			rows = append(rows, row)
 		}
 		if err != nil {
 			_ = it.Close() // keep the first error
