@@ -115,6 +115,9 @@ func (f firewallService) ListFirewallEvents(ctx context.Context, req *pb.ListFir
 	if err != nil {
 		return nil, err
 	}
+	if err := f.api.checkFilter(ctx, visible, req.GetTenant(), req.GetNamespace()); err != nil {
+		return nil, err
+	}
 	var all []*pb.FirewallEvent
 	for _, part := range f.narrowed(req, visible) {
 		events, err := f.ofAllNodes(ctx, part)

@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"supercluster/api/core"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -39,6 +40,32 @@ func visibleIn(ctx context.Context, verb access.Verb, kind access.Thing, tenant,
 		r.Namespace = namespace
 	}
 	return visibility{&c.Principal, verb, kind}, c.Decide(r)
+}
+
+// checkFilter rejects the tenant or the namespace by which a list is filtered, if the caller can see none of that name. An empty one
+// selects all.
+func (api *API) checkFilter(ctx context.Context, visible visibility, tenant, namespace string) error {
+	exists := func() bool {
+		v := api.cfg.Views.View()
+		for t := range v.Tenants() {
+			_, has := v.Namespace(t.GetName(), namespace)
+			if (has || namespace == "") && (t.GetName() == tenant || tenant == "" && visible.some(t.GetName())) {
+				return true
+			}
+		}
+		return false
+	}
+	if tenant+namespace == "" || exists() {
+		return nil
+	}
+	if err := api.core.Reads.CatchUp(ctx); err != nil || exists() {
+		return err
+	}
+	if tenant == "" {
+		return fault.New(fault.NotFound, "no tenant has a namespace %q", namespace).WithHint("see `supercluster namespace ls`")
+	}
+	_, err := api.cfg.Views.View().Resolve("", tenant, namespace)
+	return err
 }
 
 // visibleTo is visibleIn without the requirement.

@@ -98,6 +98,9 @@ and the copies that an abandoned "region retire --move-data" has left here. Of t
 			if r.Data, err = listSupersededData(ctx, c, prefix, *kind, *from); err != nil {
 				return err
 			}
+			if err := checkFrom(ctx, c, *from, r); err != nil {
+				return err
+			}
 			switch r.Total -= uint64(listed - len(r.GetRecords())); {
 			case *restore:
 				return restoreSuperseded(ctx, a, c, r, prefix)

@@ -63,6 +63,9 @@ See docs/guides/workload-identity.md.`,
 				}
 			}
 			if binding != nil {
+				if err := c.CheckScope(ctx, binding.GetTenant()); err != nil {
+					return err
+				}
 				binding.Regions = *regions
 			}
 			options, err := c.WriteOptions(ctx, "")
