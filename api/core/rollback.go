@@ -128,7 +128,7 @@ func (f *Forwards) writeAgain(
 	ctx context.Context, c *Call, p *placed, home federation.Home, ref registry.Ref, revision uint64, r proto.Message,
 	put func(old *registry.Version) (any, error),
 ) (any, error) {
-	old, err := f.records.Listed(ctx, ref, revision)
+	old, err := f.records.Restorable(ctx, ref, revision)
 	unlisted := fault.Is(err, fault.NotFound)
 	if err != nil && !unlisted {
 		return nil, err

@@ -261,7 +261,7 @@ func (r resourceService) version(ctx context.Context, ref registry.Ref, revision
 		return nil, false, fault.Field("kind", "the revisions of a secret do not contain its values, so this call cannot roll it back").
 			WithHint("restore a value with `supercluster secret rollback`, or settings with `supercluster get secret NAME --revision N` and `supercluster apply`")
 	}
-	old, err := r.api.core.Records.Listed(ctx, ref, revision)
+	old, err := r.api.core.Records.Restorable(ctx, ref, revision)
 	if err != nil {
 		return nil, false, err
 	}
