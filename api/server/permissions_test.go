@@ -107,9 +107,13 @@ func (w *world) smallRoles(t *testing.T) {
 		step{"reader", "ResourceService/CheckResources", route, "ok", `missing permission: put route "web-new"`, ""},
 		step{"reader", "ResourceService/DeleteResource", `{` + inTenant + `,"kind":"route","name":"web"}`, "denied", `delete route "web" in tenant "shop"`, ""},
 		step{"putter", "ConfigService/RollbackConfig", `{` + webLimits + `,"to_revision":2}`, "denied", `get config "web/limits"`, ""},
-		// The second write is a duplicate, and must not return what is stored under its name.
+		// The second write reuses the ID, and must not return what is stored under its name.
 		step{"putter", "RegistryService/PutRoute", `{"route":{` + webRoute + `,"service":"web"},"options":{"request_id":"same"}}`, "ok", "", ""},
-		step{"putter", "RegistryService/PutRoute", `{"route":{` + inTenant + `,"name":"web","hosts":["a.example"],"service":"web"},"options":{"request_id":"same"}}`, "ok", "", shopMarker},
+		step{
+			"putter", "RegistryService/PutRoute",
+			`{"route":{` + inTenant + `,"name":"web","hosts":["a.example"],"service":"web"},"options":{"request_id":"same"}}`,
+			"conflict", "request ID", shopMarker,
+		},
 		step{"creator", "ConfigService/PutConfig", `{"config":{` + inTenant + `,"name":"once"},"create_only":true}`, "ok", "", ""},
 		step{"creator", "ConfigService/PutConfig", `{"config":{` + inTenant + `,"name":"once"}}`, "denied", `put config "once"`, ""},
 		step{"creator", "TenantService/CreateNamespace", `{"namespace":{` + inTenant + `,"name":"test"}}`, "ok", "", ""},

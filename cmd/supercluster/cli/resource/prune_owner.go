@@ -12,6 +12,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/ir"
 	"supercluster/registry/access"
 )
 
@@ -130,7 +131,7 @@ func (p *pruner) history(ctx context.Context, ref registry.Ref) ([]*pb.ResourceV
 
 // rollout returns the last rollout of a policy, or nil if there is none.
 func (p *pruner) rollout(ctx context.Context, ref registry.Ref) (*pb.RolloutStatus, error) {
-	if !registry.IsTrafficKind(ref.Kind) {
+	if !slices.Contains(ir.RouteKinds(), ref.Kind) {
 		return nil, nil
 	}
 	resp, err := p.r.c.Rollouts.ListRollouts(ctx, &pb.ListRolloutsRequest{
