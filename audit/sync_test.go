@@ -83,7 +83,8 @@ func TestFlush_AppendsTheEntries(t *testing.T) {
 		defer n.stop()
 		for i := 1; i <= 3; i++ { // no time passes, so the writer pauses after the first
 			name := n.record(i, i)[0]
-			if n.Flush(); !strings.Contains(string(n.contents()), name) {
+			n.Flush()
+			if !strings.Contains(string(n.contents()), name) {
 				t.Errorf("%s is not in the file", name)
 			}
 		}

@@ -127,7 +127,8 @@ func (d *digester) appendValue(b []byte, f protoreflect.FieldDescriptor, v proto
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		return d.appendMessage(b, v.Message(), false)
 	case protoreflect.BytesKind:
-		if b = binary.AppendUvarint(b, uint64(len(v.Bytes()))); len(v.Bytes()) > 4*sha256.Size { // saves copying a large value
+		b = binary.AppendUvarint(b, uint64(len(v.Bytes())))
+		if len(v.Bytes()) > 4*sha256.Size { // saves copying a large value
 			sum := sha256.Sum256(v.Bytes())
 			return append(b, sum[:]...)
 		}

@@ -58,7 +58,8 @@ func (c *cursor) recallOp() *Recall {
 	for range c.count(3) {
 		r := AppliedRequest{ID: c.string(), Revision: c.uint64()}
 		flags := c.uint8()
-		if r.Succeeded = flags&^recalledHash != 0; flags&recalledHash != 0 {
+		r.Succeeded = flags&^recalledHash != 0
+		if flags&recalledHash != 0 {
 			r.Hash = c.requestHash()
 		}
 		b.Requests = append(b.Requests, r)
@@ -85,7 +86,8 @@ func (r *FeedRecord) Request() (AppliedRequest, bool) {
 	}
 	request := AppliedRequest{Revision: r.Revision, Succeeded: c.uint8() != 0, ID: c.string()}
 	rest := c // what follows the ID is optional, and does not invalidate it
-	if hash := rest.requestHash(); !rest.bad {
+	hash := rest.requestHash()
+	if !rest.bad {
 		request.Hash = hash
 	}
 	return request, !c.bad && request.ID != "" && len(request.ID) <= MaxRequestID

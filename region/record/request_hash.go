@@ -42,7 +42,8 @@ func (c *cursor) requestHash() (h RequestHash) {
 		return 0
 	}
 	keyed := c.uint8()
-	if h.Content = next(); keyed == 1 {
+	h.Content = next()
+	if keyed == 1 {
 		h.Key, h.Secrets = next(), next()
 	}
 	if keyed > 1 || !h.Known() {

@@ -40,7 +40,8 @@ func TestRequestHash_Formats(t *testing.T) {
 		}
 		for _, op := range ops {
 			level := op.Level()
-			if op.DropRequestHashes(); level != LevelSafeDefaults || op.Level() > LevelMoves {
+			op.DropRequestHashes()
+			if level != LevelSafeDefaults || op.Level() > LevelMoves {
 				t.Errorf("operation %d requires level %d, and %d without its hash", op.Type, level, op.Level())
 			}
 		}
