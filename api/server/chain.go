@@ -130,7 +130,7 @@ func (u *unaryMethod) conclude(ctx context.Context, s *Server, c *call, resp any
 	}
 	c.shared.Defer = nil
 	resp, err = u.complete(ctx, s, c, resp, err)
-	if c.rejoining {
+	if c.rejoining && !s.listsOwnInstances(c.shared.Request) {
 		err = withheldWhileRejoining(c.row, err)
 	}
 	if c.before != nil {

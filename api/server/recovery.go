@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/api/consul/endpoint"
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/outdated"
@@ -68,6 +69,13 @@ func withheldWhileRejoining(r *row, err error) error {
 		return err
 	}
 	return errRejoining
+}
+
+// listsOwnInstances reports whether a request asks only for instances of this region. A recovering region accepts registrations,
+// and a client that changes one must be able to learn that it is new.
+func (s *Server) listsOwnInstances(request any) bool {
+	list, ok := request.(*pb.ListInstancesRequest)
+	return ok && list.GetRegion() == s.cfg.RegionName
 }
 
 // readsIntentions reports whether the response to a Consul request depends on the intentions.

@@ -22,12 +22,17 @@ func instancePatch(cmd *cobra.Command) *cli.Patch {
 }
 
 // patchedInstance returns the registered instance with the changes of the flags, or the given instance if there is none. A
-// caller who may register an instance but not read its service also registers the given one.
+// caller who may register an instance but not list it also registers the given one.
 func patchedInstance(ctx context.Context, c *cli.Client, patch *cli.Patch, given *pb.Instance) (*pb.Instance, error) {
-	all, first, err := cli.ListAll(ctx, c.Registry.GetService, &pb.GetServiceRequest{
-		Tenant: given.GetTenant(), Namespace: given.GetNamespace(), Name: given.GetService(), PageSize: 5000,
+	status, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{})
+	if err != nil && !fault.Is(err, fault.Denied) {
+		return nil, err
+	}
+	// A region that is recovering from its peers still lists its own instances.
+	all, first, err := cli.ListAll(ctx, c.Registry.ListInstances, &pb.ListInstancesRequest{
+		Tenant: given.GetTenant(), Namespace: given.GetNamespace(), Service: given.GetService(), Region: status.GetRegion(), PageSize: 5000,
 		Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE},
-	}, (*pb.GetServiceResponse).GetInstances)
+	}, (*pb.ListInstancesResponse).GetInstances)
 	if err != nil && !fault.Is(err, fault.NotFound) && !fault.Is(err, fault.Denied) {
 		return nil, err
 	}
