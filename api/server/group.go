@@ -186,9 +186,12 @@ func routedNamespace(r *row, request any) (in registry.NamespaceKey, routed bool
 // has moved to another region.
 func (s *Server) route(r *row, request any) (in registry.NamespaceKey, routed bool) {
 	in, routed = routedNamespace(r, request)
+	if !routed {
+		return in, false
+	}
 	v := s.cfg.Views.View()
-	if !routed || v.MovedTo(in) == "" {
-		return in, routed
+	if v.MovedTo(in) == "" {
+		return in, true
 	}
 	kind, _ := r.Kind.(record.Kind)
 	if req, ok := request.(interface{ GetKind() string }); ok {

@@ -175,8 +175,9 @@ func (s secretCLI) testExitCodes(t *testing.T) {
 		{0, "delete codes"},
 		{4, "get codes"},
 		{4, "get codes --field a"},
-		{5, "destroy codes --if-version 2"},
-		{0, "destroy codes --if-version 1"},
+		{2, "destroy codes"},
+		{5, "destroy codes --if-version 2 --yes"},
+		{0, "destroy codes --if-version 1 --yes"},
 		{4, "undelete codes"},
 	} {
 		s.wantExit(t, step.code, append([]string{"secret"}, strings.Fields(step.line)...)...)
