@@ -20,7 +20,7 @@ func newBackupSchedules(e env, ring *keyring.Ring, api *pendingAPI, later *late)
 		Region: e.region, Node: c.Node, Version: e.version, Paused: c.Backup.Paused, Check: region.CheckBackup,
 		Access: archive.Access{Getenv: os.Getenv, File: c.Backup.Credentials},
 		Made:   func(at time.Time, size uint64, took time.Duration) { api.server.NoteBackup(at, size, took) },
-		Log:    e.log("backup"), Meter: e.meter("backup"),
+		Log:    e.log("backup"), Meter: e.meter("backup"), KeyWarning: ring.BackupWarning,
 	}
 	cfg.Keys = func(ctx context.Context, group bool) ([]keyring.BackupKey, error) {
 		if group {

@@ -39,7 +39,7 @@ func backupScheduleKind() Kind {
 		_, err := normalBackupSchedule(proto.Clone(m))
 		return err
 	}
-	at := func(*View, NamespaceKey) (record.Key, error) { return backupScheduleKey(""), nil }
+	at := func(*View, NamespaceKey) (record.Key, error) { return BackupScheduleKey(""), nil }
 	return Kind{
 		Words{"backup schedule", "backup schedule", "backup schedules", nil},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
@@ -51,7 +51,8 @@ func backupScheduleKind() Kind {
 	}
 }
 
-func backupScheduleKey(name string) record.Key {
+// BackupScheduleKey returns the key of a schedule.
+func BackupScheduleKey(name string) record.Key {
 	return record.Key{Shard: record.ShardSystem, Kind: record.KindBackupSchedule, Scope: record.ScopeRegion, Name: name}
 }
 
@@ -65,6 +66,19 @@ func normalBackupSchedule(m proto.Message) (proto.Message, error) {
 		return s, fault.Field("backup_schedule.plaintext", "cannot be used with recipients")
 	}
 	return s, cmp.Or(valid.Label("backup_schedule.name", s.GetName()), validBackupTarget(s), validBackupTimes(s), validRecipients(s.GetRecipients()))
+}
+
+// KeepRetention rejects a schedule whose omissions would delete backups that the stored one keeps.
+func KeepRetention(stored, s *pb.BackupSchedule) error {
+	const loss = "is omitted, so the write would delete older backups"
+	switch every := stored.GetEvery().AsDuration(); {
+	case s.GetKeep() == 0 && stored.GetKeep() > defaultBackupsKept:
+		return fault.Field("backup_schedule.keep", loss).
+			WithHint("add `keep: %d`; if the default is intended, add `keep: %d`", stored.GetKeep(), defaultBackupsKept)
+	case s.GetEvery() == nil && every > defaultBackupEvery:
+		return fault.Field("backup_schedule.every", loss).WithHint("add `every: %s`; if the default is intended, add `every: 24h`", every)
+	}
+	return nil
 }
 
 // validBackupTarget never repeats the target in an error, since it may contain a password.
@@ -137,10 +151,10 @@ func putBackupSchedule(_ *View, m proto.Message, c Condition, w Write) (record.O
 	if err != nil {
 		return record.Op{}, nil, err
 	}
-	op, err := w.describe(backupScheduleKey(s.(*pb.BackupSchedule).GetName()), 0, s, c)
+	op, err := w.describe(BackupScheduleKey(s.(*pb.BackupSchedule).GetName()), 0, s, c)
 	return op, s, err
 }
 
 func removeBackupSchedule(_ *View, ref Ref, w Write) (record.Op, error) {
-	return w.txn(0, record.ShardSystem, nil, []record.TxnOp{remove(backupScheduleKey(ref.Name))}, nil), nil
+	return w.txn(0, record.ShardSystem, nil, []record.TxnOp{remove(BackupScheduleKey(ref.Name))}, nil), nil
 }

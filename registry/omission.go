@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
+	"supercluster/registry/secretspec"
 	"supercluster/registry/valid"
 )
 
@@ -17,18 +19,29 @@ type protection struct {
 	// field is the path of the setting in its message, and loss is the effect of its removal.
 	field, loss string
 	set         bool
+	// harmless means that the default keeps at least as much as the setting, so that a document may omit it.
+	harmless bool
 }
 
 // protectionsOf returns the protections that the kind of a message has. A setting precedes its parts.
 func protectionsOf(m proto.Message) []protection {
 	switch m := m.(type) {
 	case *pb.Service:
-		return []protection{{"tls", "make proxies connect to the instances without TLS", m.GetTls() != nil}}
+		return []protection{{field: "tls", loss: "make proxies connect to the instances without TLS", set: m.GetTls() != nil}}
 	case *pb.Secret:
+		overlap := m.GetRotation().GetOverlap()
 		return []protection{
-			{"regions", "delete the copies in " + strings.Join(m.GetRegions(), ", "), len(m.GetRegions()) > 0},
-			{"rotation", "stop the rotation", m.GetRotation() != nil},
-			{"rotation.every", "stop the scheduled rotation", m.GetRotation().GetEvery() != nil},
+			{field: "regions", loss: "delete the copies in " + strings.Join(m.GetRegions(), ", "), set: len(m.GetRegions()) > 0},
+			{field: "rotation", loss: "stop the rotation", set: m.GetRotation() != nil},
+			{field: "rotation.every", loss: "stop the scheduled rotation", set: m.GetRotation().GetEvery() != nil},
+			{
+				field: "rotation.overlap", loss: "make each rotation end the previous version sooner",
+				set: overlap != nil, harmless: overlap.AsDuration() <= secretspec.DefaultOverlap,
+			},
+			{
+				field: "max_versions", loss: fmt.Sprintf("let later writes destroy all but %d versions", secretspec.DefaultMaxVersions),
+				set: m.GetMaxVersions() != 0, harmless: m.GetMaxVersions() <= secretspec.DefaultMaxVersions,
+			},
 		}
 	}
 	return nil
@@ -109,7 +122,7 @@ func KeepProtections(v *View, x Item, t *record.Txn) error {
 	var lost []protection
 	for i, p := range protectionsOf(protectedRecord(v, x)) {
 		partOfLast := len(lost) > 0 && strings.HasPrefix(p.field, lost[len(lost)-1].field+".")
-		if p.set && omits(x.Message, written[i]) && !partOfLast {
+		if p.set && !p.harmless && omits(x.Message, written[i]) && !partOfLast {
 			lost = append(lost, p)
 		}
 	}

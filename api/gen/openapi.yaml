@@ -18404,9 +18404,9 @@ components:
                     items:
                         type: string
                     description: |-
-                        Confirms that the write removes settings: `regions`, `rotation` or `rotation.every`. A write that
-                         omits one of them is rejected if the stored secret has it, unless this list names it. The list is
-                         not stored.
+                        Confirms that the write removes settings: `regions`, `rotation`, `rotation.every`, a `rotation.overlap` above 1h,
+                         or a `max_versions` above 10. A write that omits one of them is rejected if the stored secret has it, unless
+                         this list names it. The list is not stored.
                          Limit: at most 8 entries.
                 status:
                     allOf:

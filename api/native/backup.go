@@ -88,6 +88,9 @@ func protect(ctx context.Context, w io.Writer, plain io.Reader, protection archi
 	if err != nil {
 		return err
 	}
+	if err := core.CheckPreviousBackup(ctx, h.FeatureLevel); err != nil {
+		return err
+	}
 	encryption, err := protection.For(ctx, h.FeatureLevel)
 	if err != nil {
 		return err

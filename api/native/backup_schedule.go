@@ -4,10 +4,13 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
+	"supercluster/registry"
 	"supercluster/registry/access"
 )
 
@@ -33,9 +36,15 @@ func (b backupService) ListScheduleStatus(ctx context.Context, _ *pb.ListSchedul
 	return b.api.cfg.Schedules.Status(ctx)
 }
 
-// checkSchedule rejects a schedule that would write plaintext without having asked for it.
+// checkSchedule rejects a schedule that would write plaintext or delete backups without having asked for it.
 func (api *API) checkSchedule(ctx context.Context, s *pb.BackupSchedule) error {
-	if s == nil || s.GetPlaintext() || len(s.GetRecipients()) > 0 || api.cfg.Schedules == nil {
+	if s == nil {
+		return nil
+	}
+	if err := api.checkRetention(ctx, s); err != nil {
+		return err
+	}
+	if s.GetPlaintext() || len(s.GetRecipients()) > 0 || api.cfg.Schedules == nil {
 		return nil
 	}
 	if api.cfg.Region.Status().FeatureLevel < record.LevelSafeDefaults || api.cfg.Ring.HasKey(ctx) {
@@ -59,4 +68,21 @@ func (api *API) scheduleWarnings(ctx context.Context, schedule *pb.BackupSchedul
 // NoteBackup records a scheduled full backup as the node's last backup, in its status and metrics.
 func (api *API) NoteBackup(at time.Time, size uint64, took time.Duration) {
 	api.backups.note(context.Background(), nil, at, size, took)
+}
+
+// checkRetention compares a schedule with the stored one, unless the write will be denied.
+func (api *API) checkRetention(ctx context.Context, s *pb.BackupSchedule) error {
+	ref := registry.RefTo(record.KindBackupSchedule, "", "", s.GetName())
+	if !core.CallFrom(ctx).Principal.Allows(core.About(access.VerbPut, ref)) {
+		return nil
+	}
+	rec, found, _, err := api.cfg.Region.Get(ctx, registry.BackupScheduleKey(s.GetName()), 0, record.LevelLinearizable)
+	if err != nil || !found {
+		return err
+	}
+	stored := &pb.BackupSchedule{}
+	if err := proto.Unmarshal(rec.Value, stored); err != nil {
+		return fault.Wrap(fault.Corrupt, err, "cannot decode %s", ref)
+	}
+	return registry.KeepRetention(stored, s)
 }

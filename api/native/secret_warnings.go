@@ -34,11 +34,13 @@ func (api *API) droppedSettings(ref registry.Ref, m *pb.Secret) (all []string) {
 	}{
 		{old.GetTtl() != nil && m.GetTtl() == nil, "ttl", "new versions do not expire"},
 		{old.GetRequireVersion() && !m.GetRequireVersion(), "require_version", "writes no longer have to state a version"},
-		{old.GetMaxVersions() > secretspec.DefaultMaxVersions && m.GetMaxVersions() == 0, "max_versions", "fewer versions are kept"},
 	} {
 		if s.dropped {
 			all = append(all, fmt.Sprintf("this removes `%s`, so %s; to keep the setting, add it to the document", s.field, s.effect))
 		}
+	}
+	if lost := secretspec.LostByLimit(old, m.GetMaxVersions()); lost > 0 {
+		all = append(all, fmt.Sprintf("this lowers `max_versions`, so the next write of a value destroys at least %d of the versions", lost))
 	}
 	return append(all, rotation.LeftBehind(old, m)...)
 }

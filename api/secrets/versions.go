@@ -39,6 +39,7 @@ func (s *Service) DeleteSecretVersions(ctx context.Context, req *pb.DeleteSecret
 func (s *Service) DeleteSecret(ctx context.Context, req *pb.DeleteResourceRequest) (*pb.DeleteResourceResponse, error) {
 	header, m, err := s.update(ctx, access.VerbDelete, req, func(d *store.Draft, _ registry.Write) error {
 		if err := cmp.Or(d.ExpectRevision(req.GetExpectRevision()), existing(d)); err != nil {
+			d.Secret = nil // a repeated request has no metadata to return if it removed the secret
 			return err
 		}
 		for _, number := range secretspec.Deletable(d.Secret, d.Now) {
@@ -66,10 +67,11 @@ func (s *Service) UndeleteSecretVersions(ctx context.Context, req *pb.UndeleteSe
 		if len(numbers) == 0 {
 			numbers = secretspec.DeletedWithCurrent(d.Secret)
 		}
+		deleted := secretspec.InState(d.Secret, secretspec.Deleted)
 		versions, err := selected(d, numbers, req.GetIgnoreMissing())
 		for _, v := range versions {
 			if err := d.Undelete(v); err != nil && !req.GetIgnoreMissing() {
-				return err
+				return withDeletedVersions(err, deleted)
 			}
 		}
 		return err
@@ -78,6 +80,14 @@ func (s *Service) UndeleteSecretVersions(ctx context.Context, req *pb.UndeleteSe
 		return nil, err
 	}
 	return &pb.UndeleteSecretVersionsResponse{Header: header, Secret: m}, nil
+}
+
+// withDeletedVersions adds the versions that can be undeleted to the error for one that cannot.
+func withDeletedVersions(err error, deleted []uint64) error {
+	if e, ok := fault.As(err); ok && len(deleted) > 0 {
+		return e.WithHint("to restore the deleted versions, name them: --version %s", secretspec.JoinVersions(deleted))
+	}
+	return err
 }
 
 // RollbackSecret writes the value of an earlier version as a new version, with its expiry unless that

@@ -113,6 +113,9 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		if c.row.etcd { // keys never leave their region
 			return nil
 		}
+		if err := core.CheckPreviousDeletion(ctx, req); err != nil {
+			return err
+		}
 		c.shared.DigestRequest()
 		if c.namespace, c.routed = s.route(c.row, req); c.routed && (c.shared.Visitor != nil || s.core.Reads.InGroup(c.namespace)) {
 			return errElsewhere

@@ -12,7 +12,7 @@ import (
 
 // ErrNoKey is the error of a Protection that has nothing to encrypt with, and was not asked for plaintext.
 var ErrNoKey = fault.New(fault.Invalid, "there is no secrets.key or KMS key to encrypt the backup with").
-	WithHint("add --recipient with a key from `supercluster backup keygen`, or --plaintext; with --data-dir, --config names the server's key")
+	WithHint("add --recipient with a key from `supercluster backup keygen`, or --plaintext")
 
 // Protection decides how a backup is encrypted. Every backup, manual or scheduled, follows it.
 type Protection struct {

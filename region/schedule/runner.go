@@ -56,6 +56,8 @@ type Config struct {
 	Group func() (Store, error)
 	// Keys returns those that encrypt the backups of the region or of the group, if it has any. It may be nil.
 	Keys func(ctx context.Context, group bool) ([]archive.Key, error)
+	// KeyWarning returns what endangers the backups that are encrypted for Keys, or "". It may be nil.
+	KeyWarning func() string
 	// RegionID distinguishes this region's backups of the group from those of other regions.
 	RegionID [16]byte
 	// Paused pauses all schedules on this node.

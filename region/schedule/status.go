@@ -122,9 +122,21 @@ func (r *Runner) HandleStatus(ctx context.Context, _ string, _ []byte) ([]byte, 
 		resp.GroupRevision, groupErr = revisionOf(ctx, group)
 	}
 	for _, s := range all {
-		resp.Schedules = append(resp.Schedules, statusOf(s, workers, group != nil, groupErr))
+		status := statusOf(s, workers, group != nil, groupErr)
+		if warning := r.keyWarning(s); warning != "" {
+			status.Warnings = append(status.Warnings, "on node "+r.cfg.Node+", "+warning)
+		}
+		resp.Schedules = append(resp.Schedules, status)
 	}
 	return proto.Marshal(resp)
+}
+
+// keyWarning returns the warning about the region's key if a schedule encrypts for it.
+func (r *Runner) keyWarning(s *pb.BackupSchedule) string {
+	if r.cfg.KeyWarning == nil || s.GetPlaintext() || len(s.GetRecipients()) > 0 {
+		return ""
+	}
+	return r.cfg.KeyWarning()
 }
 
 // revisionOf returns the current revision of the group. It gives up early enough for the status of the region to be delivered.

@@ -3,6 +3,7 @@ package keyring
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -72,6 +73,33 @@ func (k *Keys) BackupKeys(ctx context.Context) ([]BackupKey, error) {
 
 func (u *unwrapped) forBackups(id string) BackupKey {
 	return BackupKey{ID: id, Secret: func() []byte { return u.key.bytes }, Copies: []*pb.StoredKey{u.stored}}
+}
+
+// backupsNeedKey ends the warning of a node whose configured keys no longer decrypt the master key.
+const backupsNeedKey = "; backups are still encrypted for the key that the node started with, and cannot be restored without it"
+
+// BackupWarning describes why the configured keys of this node cannot open the backups that it makes. It is empty if they can.
+func (r *Ring) BackupWarning() string {
+	if r == nil {
+		return ""
+	}
+	if warning := r.status().Warning; strings.HasSuffix(warning, backupsNeedKey) {
+		return warning
+	}
+	return ""
+}
+
+// IsMaster reports whether a record has the master key.
+func IsMaster(k record.Key) bool { return k == recordKey(masterName) }
+
+// CheckMaster fails unless the keys decrypt the master key in its record.
+func (k *Keys) CheckMaster(ctx context.Context, rec record.Record) error {
+	stored, err := decode(rec)
+	if err != nil {
+		return err
+	}
+	_, err = k.unwrap(ctx, newest(stored))
+	return err
 }
 
 // CanRecover reports whether it is worth calling Recover for a key that was encrypted by the named key file or KMS key.

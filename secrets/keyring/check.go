@@ -108,7 +108,7 @@ func (r *Ring) checkWithoutRing(ctx context.Context) *fault.Error {
 // checkRestart returns the warning of an unsealed node.
 func checkRestart(ctx context.Context, keys *Keys, m *master) string {
 	if _, err := keys.unwrap(ctx, m.current.stored); err != nil {
-		return explain(fault.Sealed, "a restart would seal this node", err).Text()
+		return explain(fault.Sealed, "a restart would seal this node", err).Text() + backupsNeedKey
 	}
 	if keys.Problem != nil {
 		return asFault(keys.Problem).Text()

@@ -87,7 +87,7 @@ func (a *App) dial() (*Client, error) {
 		return nil, err
 	}
 	config := client.Config{
-		Servers: s.named, UserAgent: "supercluster-cli/" + a.Version, NoForward: a.Flags.noForward,
+		Servers: s.named, UserAgent: a.userAgent(), NoForward: a.Flags.noForward,
 		ConnectTimeout: min(ConnectTimeout, a.Flags.Timeout/time.Duration(len(s.Servers)+1)),
 		OnRetry:        c.reportRetry, OnRegion: c.answering.set, Hints: connectionHints,
 	}

@@ -2,9 +2,12 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"runtime"
 
 	"github.com/spf13/cobra"
+
+	"supercluster/region/record"
 )
 
 // BuildInfo identifies this program.
@@ -18,6 +21,11 @@ type BuildInfo struct {
 // BuildInfo returns the version, commit, Go version and platform of this program.
 func (a *App) BuildInfo() BuildInfo {
 	return BuildInfo{a.Version, cmp.Or(a.Commit, "unknown"), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
+}
+
+// userAgent includes the newest feature level that this program knows, by which servers tell it from older releases.
+func (a *App) userAgent() string {
+	return fmt.Sprintf("supercluster-cli/%s level/%d", a.Version, record.LevelSafeDefaults)
 }
 
 func (a *App) versionCommand() *cobra.Command {

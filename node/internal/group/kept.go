@@ -121,9 +121,10 @@ func (h *Host) keptProblems() (problems []*pb.FederationProblem) {
 		problems = append(problems, &pb.FederationProblem{
 			Code: "survival-lost-writes", Region: h.name(k.Region),
 			Summary: fmt.Sprintf("the surviving namespaces may have lost acknowledged writes, including locks and revocations: %s; "+
-				"server %s of region %s has kept them since %s; review them, and then run `supercluster federation replica destroy %d`",
+				"server %s of region %s has kept them since %s; first save them on that server, with its configuration as FILE, "+
+				"and review them; only then run `supercluster federation replica destroy %d`",
 				k.Reason, k.Node, h.name(k.Region), k.Since.Format(time.RFC3339), id),
-			Command: "supercluster backup create --level local --data-dir " + k.Dir,
+			Command: "supercluster backup create --level local --data-dir " + k.Dir + " --config FILE --out lost-writes",
 		})
 	}
 	return problems

@@ -71,8 +71,9 @@ func replicaCommand(a *cli.App) *cobra.Command {
 		Long: `Delete a replica that a server has kept because the group may have lost some of its writes. This ends the problem
 survival-lost-writes of ` + "`federation status`" + `, which has the ID and the directory.
 
-The replica can be the last copy of those writes. Save it first with ` + "`backup create --level local --data-dir DIR`" + `
-on its server. The command asks on a terminal, and otherwise needs --yes.`,
+The replica can be the last copy of those writes. Save it first on its server, with
+` + "`backup create --level local --data-dir DIR --config FILE --out DIR`" + `.
+The command asks on a terminal, and otherwise needs --yes.`,
 		Example: example, Args: cli.Args(1, 1),
 	}
 	cli.YesFlag(cmd)

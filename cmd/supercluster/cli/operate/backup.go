@@ -54,13 +54,13 @@ func (b *backupText) finish(t *backup.Trailer) {
 }
 
 // checkRows reads a backup to its end, compares the hash of its state, and gives that of its content.
-func checkRows(a *cli.App, in *backup.Reader) (content [32]byte, err error) {
+func checkRows(a *cli.App, in *backup.Reader, keys *keyCheck) (content [32]byte, err error) {
 	rows, bytes, h, c := uint64(0), uint64(0), state.NewHasher(), state.NewContentHasher()
 	p := newProgress(a)
 	if err := state.ReadSnapshot(in, func(key, value []byte) error {
 		rows, bytes = rows+1, bytes+uint64(len(key)+len(value))
 		p.tell(rows, bytes)
-		return errors.Join(h.Add(key, value), c.Add(key, value))
+		return errors.Join(h.Add(key, value), c.Add(key, value), keys.add(key, value))
 	}); err != nil {
 		return content, err
 	}

@@ -22,6 +22,7 @@ import (
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
+	"supercluster/region/state"
 )
 
 // backupProducer makes a backup and calls read with its bytes, and with its age file key if it is encrypted.
@@ -74,18 +75,23 @@ func backupCreateCommand(a *cli.App) *cobra.Command {
 		if err := checkProtection(cmd, protection, bucket, *dataDir != ""); err != nil {
 			return err
 		}
+		var check *keyCheck
 		if len(bucket.regionKeys) > 0 {
 			protection.Keys = bucket.regionKeys[0].BackupKeys
+			check = &keyCheck{keys: &bucket.regionKeys[0], master: state.NewMemory()}
 		}
 		save := func(from backupProducer) error {
-			return saveBackup(cmd.Context(), a, manualBackup{from, protection}, *out, bucket.Access)
+			return saveBackup(cmd.Context(), a, manualBackup{from, protection, check}, *out, bucket.Access)
 		}
 		if *dataDir != "" {
 			from, err := stoppedNodeBackup(a, *dataDir, local, *group)
 			if err != nil {
 				return err
 			}
-			return save(from)
+			if err = save(from); errors.Is(err, archive.ErrNoKey) {
+				return errNoKeyNamed
+			}
+			return err
 		}
 		return a.Connect(func(c *cli.Client) error {
 			var silence time.Duration

@@ -26,6 +26,7 @@ import (
 type manualBackup struct {
 	produce    backupProducer
 	protection archive.Protection
+	keyCheck   *keyCheck
 }
 
 // saveBackup stores a backup where --out says, and prints what it is of.
@@ -71,7 +72,10 @@ func copyBackup(ctx context.Context, a *cli.App, from manualBackup, w io.Writer,
 			return err
 		}
 		defer in.Close()
-		content, err := checkRows(a, in)
+		content, err := checkRows(a, in, from.keyCheck)
+		if err == nil && encrypted {
+			err = from.keyCheck.verify(ctx, &in.Header)
+		}
 		made = backupText{Backup: &in.Header, State: "whole", ContentHash: hex.EncodeToString(content[:]), Encrypted: encrypted}
 		made.finish(&in.Trailer)
 		return cmp.Or(ctx.Err(), err)

@@ -89,12 +89,15 @@ func (s *BackupSource) readRegionKeys(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("secrets-key") && (len(s.keyFiles) == 0 || slices.Contains(s.keyFiles, "")) {
 		return fault.Field("--secrets-key", "is empty").WithHint("specify a copy of the server's secrets.key")
 	}
+	if slices.Contains(s.keyFiles, standardStream) {
+		return fault.Field("--secrets-key", "must be a path, not -").WithHint("specify a copy of the server's secrets.key")
+	}
 	for _, file := range s.keyFiles {
 		path, err := config.Path(file)
 		if err != nil {
 			return err
 		}
-		key, err := keyfiles.Load("--secrets-key", path)
+		key, err := keyfiles.LoadForBackup("--secrets-key", path)
 		if err != nil {
 			return err
 		}

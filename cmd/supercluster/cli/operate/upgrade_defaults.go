@@ -7,6 +7,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/registry"
+	"supercluster/registry/secretspec"
 )
 
 // changedDefaults lists the defaults that differ from the previous release and that affect stored records. Each has a row
@@ -14,6 +15,8 @@ import (
 func changedDefaults() []changedDefault {
 	return []changedDefault{
 		{name: "backup-encryption", inRegion: findBackups},
+		{name: "backup-retention", inRegion: findLongRetention},
+		{name: "old-cli", inRegion: findOldCLI},
 		{name: "group-members", inRegion: findSurvivingNamespaces},
 		{name: "service-tls", inNamespace: findServicesWithTLS},
 		{name: "secret-settings", inNamespace: findSecretSettings},
@@ -53,6 +56,29 @@ func findBackups(s *defaultsScan) error {
 	return err
 }
 
+func findLongRetention(s *defaultsScan) error {
+	schedules, err := s.resources("backup-schedule", nil)
+	for _, r := range schedules {
+		if schedule := r.GetBackupSchedule(); registry.KeepRetention(schedule, &pb.BackupSchedule{}) != nil {
+			record := "backup-schedule " + schedule.GetName()
+			s.report(record, "A document that omits `keep` or `every` will be rejected. Copy them to your files from", "supercluster get "+record)
+		}
+	}
+	return err
+}
+
+// findOldCLI always reports the region, because servers do not record which CLIs call them.
+func findOldCLI(s *defaultsScan) error {
+	status, err := scanCall(s, s.client.Cluster.GetStatus, &pb.GetStatusRequest{})
+	if err != nil {
+		return err
+	}
+	s.report("region "+status.GetRegion(),
+		"`backup create`, `secret destroy` and `delete secret` will fail with the CLI of 0.5.0. Find it on the hosts of such jobs with",
+		"supercluster version")
+	return nil
+}
+
 func findSurvivingNamespaces(s *defaultsScan) error {
 	federation, err := scanCall(s, s.client.Federation.GetFederation, &pb.GetFederationRequest{})
 	for _, n := range federation.GetGroup().GetNamespaces() {
@@ -80,9 +106,10 @@ func findSecretSettings(s *defaultsScan, n *pb.Namespace) error {
 	secrets, err := s.resources("secret", n)
 	for _, r := range secrets {
 		secret := r.GetSecret()
-		if secret.GetStatus().GetHome() == "" && (len(secret.GetRegions()) > 0 || secret.GetRotation() != nil) {
+		protected := len(secret.GetRegions()) > 0 || secret.GetRotation() != nil || secret.GetMaxVersions() > secretspec.DefaultMaxVersions
+		if protected && secret.GetStatus().GetHome() == "" {
 			record, arguments := inNamespace(n, "secret", secret.GetName())
-			s.report(record, "A document that omits `regions` or `rotation` will be rejected. Copy the settings to your files from",
+			s.report(record, "A document that omits `regions`, `rotation` or `max_versions` will be rejected. Copy them to your files from",
 				"supercluster get "+arguments)
 		}
 	}

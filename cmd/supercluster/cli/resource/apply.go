@@ -92,6 +92,7 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 	prune := cmd.Flags().Bool("prune", false, "delete the members of --set that the files no longer contain")
 	allowed := addSurvivalFlags(cmd)
 	message := cli.MessageFlag(cmd)
+	cmd.Flag(cli.RequestIDFlag).Usage = "idempotency key, combined with the content: a repeat writes only what is missing or changed"
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *schema {
 			return printApplySchema(a, cmd)

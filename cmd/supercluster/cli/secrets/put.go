@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -32,7 +33,9 @@ rejected unless the secret already has that field. A new name that may be part o
 --from-file reads fields from a .env, JSON or YAML file. FIELD arguments replace its fields of the same name.
 
 Without fields, the command changes only the settings that --description, --label, --max-versions, --regions and
---require-version specify. If there are none, it prompts for a field named "value".`
+--require-version specify. If there are none, it prompts for a field named "value".
+
+If --max-versions lowers the limit below the number of versions, the command asks first, or requires --yes without a terminal.`
 
 // putFlags holds the flags of `secret put`.
 type putFlags struct {
@@ -96,6 +99,7 @@ func putCommand(a *cli.App) *cobra.Command {
 	)
 	flags.add(cmd)
 	message := cli.MessageFlag(cmd)
+	cli.YesFlag(cmd)
 	// The arguments are checked before the global flags, whose errors quote a stray value such as -oops.
 	cmd.Args = func(cmd *cobra.Command, args []string) (err error) {
 		if err := cli.Args(1, -1)(cmd, args); err != nil {
@@ -108,6 +112,9 @@ func putCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if err := checkNames(a, cmd, request.GetName(), fields); err != nil {
+			return err
+		}
+		if err := confirmLimit(a, cmd, request); err != nil {
 			return err
 		}
 		if len(fields)+len(flags.fromFile) > 0 || request.GetMerge() {
@@ -136,6 +143,29 @@ func putCommand(a *cli.App) *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// confirmLimit asks before --max-versions gives up versions that the secret has.
+func confirmLimit(a *cli.App, cmd *cobra.Command, request *pb.PutSecretRequest) error {
+	name, limit := request.GetName(), request.GetSettings().GetMaxVersions()
+	creates := request.ExpectVersion != nil && request.GetExpectVersion() == 0
+	if !slices.Contains(request.GetUpdate(), "max_versions") || limit >= secretspec.MaxVersions || creates || cli.FlagIsSet(cmd, "yes") {
+		return nil
+	}
+	var m *pb.Secret
+	err := a.Call(cmd, func(ctx context.Context, c *cli.Client) (err error) {
+		m, err = c.StoredSecret(ctx, name, 0)
+		return err
+	})
+	switch lost := secretspec.LostByLimit(m, limit); {
+	case fault.Is(err, fault.Denied):
+		return a.ConfirmDestruction(cmd, fmt.Sprintf("let the next value destroy any versions of secret %q beyond the limit", name))
+	case err != nil && !fault.Is(err, fault.NotFound):
+		return err
+	case lost > 0:
+		return a.ConfirmDestruction(cmd, fmt.Sprintf("let the next value destroy at least %d of the versions of secret %q", lost, name))
+	}
+	return nil
 }
 
 // readValue combines the fields of --from-file with those of the arguments.

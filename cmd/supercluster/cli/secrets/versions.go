@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -90,14 +91,27 @@ func deleteVersions(a *cli.App, cmd *cobra.Command, message string, request *pb.
 		if err != nil {
 			return err
 		}
-		done := "deleted; `supercluster secret undelete` reverses this"
-		if request.GetDestroy() {
-			done = "destroyed"
+		done := "destroyed"
+		if !request.GetDestroy() {
+			done = "deleted" + undoText(c, request, r.GetSecret())
 		}
 		return a.Print(r, func(t *cli.Table) {
 			t.Note("%s: %s %s", request.GetName(), versionsText(request.GetVersions(), r.GetSecret()), done)
 		})
 	})
+}
+
+// undoText names the command that restores the versions of a request. m is the secret after their deletion.
+func undoText(c *cli.Client, request *pb.DeleteSecretVersionsRequest, m *pb.Secret) string {
+	selected := request.GetVersions()
+	if len(selected) == 0 {
+		selected = []uint64{m.GetStatus().GetVersion()}
+	}
+	deleted := slices.DeleteFunc(secretspec.LastDeleted(m), func(n uint64) bool { return !slices.Contains(selected, n) })
+	if len(deleted) == 0 {
+		return " already"
+	}
+	return "; `" + c.UndeleteCommand(request.GetName(), deleted) + "` reverses this"
 }
 
 // versionsText names the versions that a command selected.
@@ -117,16 +131,46 @@ func undeleteCommand(a *cli.App) *cobra.Command {
 	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return write(a, cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
+			before, err := c.StoredSecret(ctx, args[0], 0)
+			if err != nil && !fault.Is(err, fault.Denied) && !fault.Is(err, fault.NotFound) {
+				return err
+			}
 			r, err := pb.NewSecretServiceClient(c.Writes).UndeleteSecretVersions(ctx, &pb.UndeleteSecretVersionsRequest{
 				Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], Versions: *versions, Options: options,
 			})
 			if err != nil {
 				return err
 			}
-			return a.Print(r, func(t *cli.Table) { t.Note("%s: %s restored", args[0], versionsText(*versions, r.GetSecret())) })
+			return a.Print(r, func(t *cli.Table) {
+				if !r.GetHeader().GetDuplicate() {
+					noteUndelete(t, c, *versions, withExpiry(before), r.GetSecret())
+				}
+			})
 		})
 	}
 	return cmd
+}
+
+// noteUndelete lists the versions that became readable, and those that did not. before is nil if the caller may not read the secret.
+func noteUndelete(t *cli.Table, c *cli.Client, named versionList, before, after *pb.Secret) {
+	name, restored := after.GetName(), named
+	if len(named) == 0 {
+		restored = append(secretspec.DeletedWithCurrent(before), after.GetStatus().GetVersion())
+	}
+	restored = slices.DeleteFunc(slices.Compact(slices.Clone(restored)), func(n uint64) bool {
+		return secretspec.Version(before, n).GetState() == secretspec.Active || secretspec.Version(after, n).GetState() != secretspec.Active
+	})
+	switch {
+	case len(restored) == 0:
+		t.Note("%s: %s already readable", name, versionsText(named, after))
+	case before == nil && len(named) == 0:
+		t.Note("%s: %s restored, and any that were deleted with it", name, versionsText(restored, after))
+	default:
+		t.Note("%s: %s restored", name, versionsText(restored, after))
+	}
+	if left := secretspec.InState(after, secretspec.Deleted); len(left) > 0 {
+		t.Note("other versions are still deleted; `%s` restores them", c.UndeleteCommand(name, left))
+	}
 }
 
 func destroyCommand(a *cli.App) *cobra.Command {
@@ -152,13 +196,10 @@ This cannot be undone; ` + "`supercluster secret delete`" + ` can. Backups that 
 			return deleteVersions(a, cmd, *message, &pb.DeleteSecretVersionsRequest{Name: args[0], Versions: *versions, Destroy: true, ExpectVersion: ifVersion()})
 		}
 		return write(a, cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
-			revision, err := revisionAt(ctx, c, args[0], ifVersion())
-			if err != nil {
-				return err
+			request := &pb.DeleteResourceRequest{
+				Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], Options: options, Destroy: true,
 			}
-			r, err := c.Resources.DeleteResource(ctx, &pb.DeleteResourceRequest{
-				Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: revision, Options: options, Destroy: true,
-			})
+			r, err := destroyAt(ctx, c, request, ifVersion())
 			if err != nil {
 				return err
 			}
@@ -167,6 +208,19 @@ This cannot be undone; ` + "`supercluster secret delete`" + ` can. Backups that 
 		})
 	}
 	return cmd
+}
+
+// destroyAt sends a request that destroys a secret, with a condition on its version unless that is nil.
+func destroyAt(ctx context.Context, c *cli.Client, request *pb.DeleteResourceRequest, version *uint64) (*pb.DeleteResourceResponse, error) {
+	revision, err := revisionAt(ctx, c, request.GetName(), version)
+	if fault.Is(err, fault.NotFound) || fault.Is(err, fault.Conflict) {
+		return c.RepeatDeletion(ctx, request, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	request.ExpectRevision = revision
+	return c.Resources.DeleteResource(ctx, request)
 }
 
 // revisionAt converts a condition on the version of a secret to one on its revision. It returns 0 if

@@ -68,7 +68,7 @@ func (c *restoreChoice) restore(cmd *cobra.Command, from, credentials string, cf
 		return restored, err
 	}
 	at.Missing = slices.DeleteFunc(at.Missing, func(p archive.Position) bool {
-		return !moment.Newest() || !ofRegion(&cfg, p.Region, p.RegionID) || c.chain != "" && p.Chain != c.chain
+		return !ofRegion(&cfg, p.Region, p.RegionID) || c.chain != "" && p.Chain != c.chain
 	})
 	if moment.Newest() && c.chain == "" {
 		switch single, err := newestSingle(at, &cfg); {
@@ -81,14 +81,27 @@ func (c *restoreChoice) restore(cmd *cobra.Command, from, credentials string, cf
 		return restored, fault.New(fault.Invalid, "%s is not a directory of scheduled backups, which --at, --revision and --chain require", from).
 			WithHint("specify the location in the schedule's `to` field")
 	}
-	span, err := c.plan(at.Scheduled, &cfg, moment)
+	span, err := c.completePlan(at, &cfg, moment)
 	if err != nil {
 		return restored, err
 	}
-	if err := span.Reaches(at.Missing); err != nil {
-		return restored, err
-	}
 	return region.RestoreReplay(ctx, cfg, region.Replay{Files: c.source.Files(ctx, at.Archive, span), Moment: moment, Progress: cfg.Progress})
+}
+
+// completePlan is plan, but reports a missing newest file if the moment lies beyond the files that remain.
+func (c *restoreChoice) completePlan(at *operate.BackupLocation, cfg *region.RestoreConfig, m backup.Moment) (archive.Span, error) {
+	span, err := c.plan(slices.Clone(at.Scheduled), cfg, m)
+	if err == nil && m.Newest() {
+		return span, span.Reaches(at.Missing)
+	}
+	if !fault.Is(err, fault.NotFound) {
+		return span, err
+	}
+	newest, newestErr := c.plan(at.Scheduled, cfg, backup.Moment{})
+	if newestErr != nil || m.Before(newest.Until, newest.End().Revision) {
+		return span, err
+	}
+	return span, cmp.Or(newest.Reaches(at.Missing), err)
 }
 
 // ofRegion reports whether a backup is of the configured region. id has at least 8 hex digits.
