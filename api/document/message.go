@@ -20,6 +20,10 @@ import (
 
 // Message fills a message from the document.
 func (d Document) Message(m proto.Message) error {
+	if d.stray != nil {
+		return d.fail(d.stray, "unknown field %q beside a printed resource: indent it below the resource, "+
+			"or start from the output of `supercluster get KIND NAME` without -o", d.stray.Value)
+	}
 	of := m.ProtoReflect().Descriptor()
 	d.generated = d.isGenerated(of)
 	tree, err := d.mapping(of, strings.ToLower(string(of.Name())), d.node)

@@ -22,6 +22,8 @@ type Document struct {
 	node   *yaml.Node // a mapping
 	// generated is set while a document is read that the API printed, with all its empty fields.
 	generated bool
+	// stray is a key that stood beside the resource in the output of a command, and that no command prints there.
+	stray *yaml.Node
 }
 
 // Parse splits a file into its documents, and omits empty ones. It does not limit aliases, so the

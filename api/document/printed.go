@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v4"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -55,7 +58,11 @@ func (d Document) Expand(skip func(line int, reason string)) []Document {
 	if child(d.node, "kind") != nil {
 		return []Document{d}
 	}
-	if service, instances := child(d.node, "service"), child(d.node, "instances"); service != nil && instances != nil && child(service, "meta") != nil {
+	service, instances := child(d.node, "service"), child(d.node, "instances")
+	if service != nil && instances != nil && (child(service, "meta") != nil || childText(d.node, "defined") == "false") {
+		if whole := d.unwrap("service", service); whole.stray != nil {
+			return []Document{whole}
+		}
 		var all []Document
 		if childText(d.node, "defined") == "true" {
 			all = append(all, d.of("service", service))
@@ -72,7 +79,7 @@ func (d Document) Expand(skip func(line int, reason string)) []Document {
 	}
 	for _, kind := range registry.ResourceKinds() { // as `get -o yaml` prints it, with who wrote it beside it
 		if inner := child(d.node, strings.ReplaceAll(kind, "-", "_")); child(inner, "meta") != nil {
-			return []Document{d.of(kind, inner)}
+			return []Document{d.unwrap(kind, inner)}
 		}
 	}
 	if child(d.node, "meta") != nil {
@@ -93,6 +100,49 @@ func (d Document) IsResource() bool {
 	return slices.ContainsFunc(d.Expand(func(int, string) {}), func(part Document) bool {
 		return registry.KindOf(record.KindNamed(strings.ToLower(childText(part.node, "kind")))).Document != nil
 	})
+}
+
+// printedBeside maps the name of a field that holds a resource to the keys that the API prints beside it.
+var printedBeside = sync.OnceValue(func() map[string][]string {
+	keys := map[string][]string{}
+	api := (&pb.Resource{}).ProtoReflect().Descriptor().FullName().Parent()
+	protoregistry.GlobalFiles.RangeFilesByPackage(api, func(file protoreflect.FileDescriptor) bool {
+		for i := range file.Messages().Len() {
+			// A message with a kind, such as the event of a watch, is never unwrapped.
+			if m := file.Messages().Get(i); !strings.HasSuffix(string(m.Name()), "Request") && m.Fields().ByName("kind") == nil {
+				addKeysBeside(keys, m.Fields())
+			}
+		}
+		return true
+	})
+	return keys
+})
+
+func addKeysBeside(keys map[string][]string, fields protoreflect.FieldDescriptors) {
+	for i := range fields.Len() {
+		inner := fields.Get(i)
+		if inner.Message() == nil || inner.Message().Fields().ByName("meta") == nil {
+			continue
+		}
+		for j := range fields.Len() {
+			if f := fields.Get(j); f != inner && (f.ContainingOneof() == nil || f.ContainingOneof() != inner.ContainingOneof()) {
+				keys[inner.TextName()] = append(keys[inner.TextName()], f.TextName(), f.JSONName())
+			}
+		}
+	}
+}
+
+// unwrap returns the resource that a printed document has below the name of its kind. The result is invalid if a key was added
+// beside the resource, where it would have no effect.
+func (d Document) unwrap(kind string, inner *yaml.Node) Document {
+	whole, known := d.of(kind, inner), printedBeside()[strings.ReplaceAll(kind, "-", "_")]
+	for pair := range slices.Chunk(d.node.Content, 2) {
+		if pair[1] != inner && !slices.Contains(known, pair[0].Value) {
+			whole.stray = pair[0]
+			break
+		}
+	}
+	return whole
 }
 
 // of gives a document of a kind.

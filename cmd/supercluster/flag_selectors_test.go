@@ -17,7 +17,10 @@ import (
 func checked(t *testing.T, env map[string]string, line ...string) (string, error) {
 	t.Helper()
 	var warnings bytes.Buffer
-	root := rootCommand(&cli.App{Out: io.Discard, Err: &warnings, Getenv: func(name string) string { return env[name] }})
+	root := rootCommand(&cli.App{
+		Out: io.Discard, Err: &warnings, Getenv: func(name string) string { return env[name] },
+		LookupEnv: func(name string) (string, bool) { value, set := env[name]; return value, set },
+	})
 	c, rest, err := root.Find(line)
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +75,7 @@ func TestSelectors_WithoutEffectInEveryCommand(t *testing.T) {
 			}
 			has := func(flag string) bool { return c.Flag(flag) != nil }
 			acts := slices.ContainsFunc([]string{"request-id", "yes", "force", "out", "export"}, has)
-			if acts && warnings.Len() > 0 {
+			if acts && warnings.Len() > 0 && c.CommandPath() != "supercluster upgrade check" { // its --force only changes the verdict
 				t.Errorf("%s: %s", c.CommandPath(), warnings.String())
 			}
 			c.Flag(name).Changed = false
@@ -118,4 +121,45 @@ func TestSelectors_Cases(t *testing.T) {
 			t.Errorf("%q: %v", line, err)
 		}
 	}
+}
+
+func TestSelectors_EmptyVariables(t *testing.T) {
+	for _, tt := range []struct {
+		variable, line string
+		rejected       bool
+	}{
+		{"NAMESPACE", "config delete a", true},
+		{"NAMESPACE", "apply -f a.yaml", true},
+		{"NAMESPACE", "lock a -- true", true},
+		{"NAMESPACE", "import consul", true},
+		{"TENANT", "token create ci", true},
+		{"CONTEXT", "region drain eu", true},
+		{"NAMESPACE", "config delete a -n default", false},
+		{"TENANT", "token create ci --region-wide", false},
+		{"NAMESPACE", "token create ci", false},
+		{"TENANT", "region drain eu", false},
+		{"CONTEXT", "tls ca", false},
+		{"CONTEXT", "context use prod", false},
+		{"NAMESPACE", "config get a", false},
+		{"NAMESPACE", "config watch", false},
+		{"NAMESPACE", "proxy run", false},
+	} {
+		variable := "SUPERCLUSTER_" + tt.variable
+		_, err := checked(t, map[string]string{variable: ""}, strings.Fields(tt.line)...)
+		if (err != nil) != tt.rejected || err != nil && !strings.Contains(err.Error(), variable+": is set but empty") {
+			t.Errorf("%s= %s: %v", variable, tt.line, err)
+		}
+	}
+}
+
+func TestSelectors_EmptyVariableInEveryWrite(t *testing.T) {
+	testcli.Walk(tree(), func(c *cobra.Command) {
+		if c.Flag(cli.RequestIDFlag) == nil {
+			return
+		}
+		_, err := checked(t, map[string]string{"SUPERCLUSTER_CONTEXT": ""}, strings.Fields(c.CommandPath())[1:]...)
+		if err == nil || !strings.Contains(err.Error(), "is set but empty") {
+			t.Errorf("%s: %v", c.CommandPath(), err)
+		}
+	})
 }

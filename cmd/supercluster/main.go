@@ -55,7 +55,10 @@ const exitInterrupted = 130
 
 // run is main with its surroundings as arguments.
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	app := &cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, Version: version, Commit: commit, Local: servers.LocalNode}
+	app := &cli.App{
+		In: in, Out: out, Err: errOut, Getenv: os.Getenv, LookupEnv: os.LookupEnv,
+		Version: version, Commit: commit, Local: servers.LocalNode,
+	}
 	root := rootCommand(app)
 	root.SetArgs(servers.JoinBooleans(root, args))
 	err := root.ExecuteContext(ctx)

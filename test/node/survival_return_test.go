@@ -13,6 +13,7 @@ import (
 
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/testcli"
 	"supercluster/internal/testutil/testdev"
 	"supercluster/internal/testutil/wait"
 	server "supercluster/node"
@@ -56,6 +57,13 @@ func TestSurvival_UpgradeMakesAReturnedSecretReadable(t *testing.T) {
 	}
 	wait.For(t, time.Minute, "release 0.5.0 serves", func() bool { return strings.Contains(old.Output(), "ready in") })
 	rotateWhileSurviving(func(line string) {
+		if strings.Contains(line, "--survive node") {
+			var out strings.Builder
+			args := append(strings.Fields(line), "--server", fmt.Sprint("127.0.0.1:", 8502+offset))
+			if testcli.Run(t.Context(), args, strings.NewReader(""), &out, &out) == 0 || !strings.Contains(out.String(), "upgrade all regions") {
+				t.Fatalf("this CLI has not refused to turn survive off on release 0.5.0: %s", &out)
+			}
+		}
 		wait.For(t, 2*time.Minute, line, func() bool {
 			_, err := try(line)
 			return err == nil

@@ -93,7 +93,10 @@ func (r *rig) try(region, script string) (string, error) {
 	script = prompt.ReplaceAllString(script, "export SUPERCLUSTER_CONTEXT=$1; ")
 	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", "trap 'echo \"failed: $BASH_COMMAND\"' ERR\n"+script)
 	cmd.Dir, cmd.WaitDelay = r.group.Dir, time.Second
-	cmd.Env = []string{"PATH=" + r.group.Dir + ":" + os.Getenv("PATH"), "HOME=" + r.group.Dir, "SUPERCLUSTER_CONTEXT=" + region, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}
+	cmd.Env = []string{"PATH=" + r.group.Dir + ":" + os.Getenv("PATH"), "HOME=" + r.group.Dir, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}
+	if region != "" {
+		cmd.Env = append(cmd.Env, "SUPERCLUSTER_CONTEXT="+region)
+	}
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

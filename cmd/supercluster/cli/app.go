@@ -23,6 +23,8 @@ type App struct {
 	Getenv  func(string) string
 	Version string
 	Commit  string
+	// LookupEnv, if set, tells a variable that is empty from one that is not set.
+	LookupEnv func(string) (string, bool)
 	// Local reads and checks the configuration of a node on this machine.
 	Local func(cmd *cobra.Command, file string) doctor.Local
 

@@ -52,3 +52,20 @@ func checkArguments(cmd *cobra.Command, args []string) error {
 	}
 	return nil
 }
+
+// checkVariables rejects an empty variable that selects where a command writes. unused names the flags that the command ignores.
+func (a *App) checkVariables(cmd *cobra.Command, unused []string) error {
+	if a.LookupEnv == nil || !mayWrite(cmd) {
+		return nil
+	}
+	for _, flag := range []struct{ name, value string }{
+		{"context", a.Flags.context}, {"tenant", a.Flags.tenant}, {"namespace", a.Flags.Namespace},
+	} {
+		variable := "SUPERCLUSTER_" + strings.ToUpper(flag.name)
+		value, set := a.LookupEnv(variable)
+		if set && value == "" && flag.value == "" && !slices.Contains(unused, flag.name) {
+			return fault.Field(variable, "is set but empty").WithHint("set it to a %s, or unset it to use the default", flag.name)
+		}
+	}
+	return nil
+}

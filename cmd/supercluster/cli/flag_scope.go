@@ -41,6 +41,11 @@ var (
 		"region drains", "region readiness", "federation links", "federation lag", "federation channels", "federation quarantine",
 	}
 	displayVerbs = []string{"get", "list", "ls", "status", "history", "diff", "verify"}
+	// followCommands only read, or change nothing but this machine. So do the commands named watch or check.
+	followCommands = []string{
+		"lookup", "explain", "timeline", "flag eval", "mesh graph", "traffic", "waf events", "support-bundle", "ui",
+		"run", "agent", "auth", "proxy run", "proxy bootstrap", "proxy reload", "dev", "context", "help", "completion",
+	}
 	// processCommands act on a process of this machine, whichever server the flags name.
 	processCommands = []string{"rbac init", "rbac reset", "proxy drain"}
 )
@@ -100,14 +105,24 @@ func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 			a.Remark("warning: --%s has no effect on `%s`", name, cmd.CommandPath())
 		}
 	}
-	return nil
+	return a.checkVariables(cmd, unused)
+}
+
+// onlyDisplays reports whether a command changes nothing and exports nothing.
+func onlyDisplays(cmd *cobra.Command) bool {
+	return cmd.HasSubCommands() || inGroup(cmd, displayCommands...) || slices.Contains(displayVerbs, cmd.Name())
+}
+
+// mayWrite reports whether a command can change something on a server.
+func mayWrite(cmd *cobra.Command) bool {
+	return !onlyDisplays(cmd) && !inGroup(cmd, followCommands...) && cmd.Name() != "watch" && cmd.Name() != "check"
 }
 
 // wouldNarrow reports whether an inherited flag would select a part of what a command writes or exports.
 func wouldNarrow(cmd *cobra.Command, flag string) bool {
 	switch flag {
 	case "tenant", "namespace":
-		return !cmd.HasSubCommands() && !inGroup(cmd, displayCommands...) && !slices.Contains(displayVerbs, cmd.Name())
+		return !onlyDisplays(cmd)
 	case "server", "context":
 		return inGroup(cmd, processCommands...)
 	default:

@@ -49,7 +49,7 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 	if needsBinary(args) {
 		return runBinary(ctx, args, in, out, errOut)
 	}
-	root := Root(&cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, Version: "dev"})
+	root := Root(&cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, LookupEnv: os.LookupEnv, Version: "dev"})
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if ctx.Err() != nil && fault.Is(err, fault.Canceled) {

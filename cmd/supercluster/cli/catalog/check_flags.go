@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 
@@ -36,6 +37,17 @@ func (p *probeFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&p.udp.SendHex, "check-send-hex", "", "udp checks: binary payload to send, in hex")
 	f.StringVar(&p.udp.Expect, "check-expect", "", "udp checks: required prefix of the response (default any response)")
 	f.BoolVar(&p.udp.OneWay, "check-one-way", false, "udp checks: expect no response, so only an error such as a closed port is critical")
+}
+
+// requireCheck rejects the options of checks in a command without --check. They do not change the checks of a registered instance.
+func requireCheck(cmd *cobra.Command) (err error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if err == nil && strings.HasPrefix(f.Name, "check-") && cli.FlagIsSet(cmd, f.Name) && !cmd.Flags().Changed("check") {
+			err = fault.Field("--"+f.Name, "requires --check in the same command").
+				WithHint("--check replaces all checks, so to change those of a registered instance, repeat each --check and its options")
+		}
+	})
+	return err
 }
 
 // apply sets the flags on the checks that they apply to. It fails if a flag applies to none.

@@ -93,7 +93,7 @@ func checkEndpoint(cmd *cobra.Command, address string) error {
 }
 
 func registerInstance(a *cli.App, cmd *cobra.Command, service string, r *registration) error {
-	if err := checkEndpoint(cmd, r.instance.GetAddress()); err != nil {
+	if err := cmp.Or(checkEndpoint(cmd, r.instance.GetAddress()), requireCheck(cmd)); err != nil {
 		return err
 	}
 	checks, err := parseChecks(r.instance.GetAddress(), r.checks, r.options)
@@ -135,7 +135,7 @@ func registerInstance(a *cli.App, cmd *cobra.Command, service string, r *registr
 			answer, err = c.Registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: &r.instance, Options: options})
 		}
 		if err != nil {
-			return err
+			return r.patch.Explain(err)
 		}
 		warnOfProtocol(ctx, a, c, in)
 		return a.Print(answer, func(t *cli.Table) {

@@ -68,7 +68,7 @@ func servicePutCommand(a *cli.App) *cobra.Command {
 			change := func(stored proto.Message) error { return patchService(patch, stored.(*pb.Service), s) }
 			put, err := resource.Edit{Kind: record.KindService, Given: s, Change: change, Expect: *expect, Message: *message}.Write(ctx, c)
 			if err != nil {
-				return err
+				return patch.Explain(err)
 			}
 			r := &pb.PutServiceResponse{Header: put.GetHeader(), Service: put.GetResource().GetService(), Warnings: put.GetWarnings()}
 			for _, w := range r.GetWarnings() {
@@ -107,15 +107,17 @@ func parsePort(spec string) (*pb.Port, error) {
 
 // patchService changes a stored definition.
 func patchService(patch *cli.Patch, stored, given *pb.Service) error {
-	// The server has filled in these defaults, and rejects them together with insecure_skip_verify.
 	if stored.GetTls() != nil && given.GetTls().GetInsecureSkipVerify() {
-		stored.Tls.Ca, stored.Tls.Name = "", ""
+		clearDefaultTLS(stored)
 	}
 	// A flag that configures the verification of certificates also turns it on.
 	if stored.GetTls() != nil && given.GetTls().GetCa()+given.GetTls().GetName() != "" {
 		stored.Tls.InsecureSkipVerify = false
 	}
 	if err := patch.Apply(stored, given); err != nil {
+		return err
+	}
+	if err := checkSkipVerify(stored.GetTls(), given.GetTls()); err != nil {
 		return err
 	}
 	stored.Remove = nil
@@ -127,4 +129,35 @@ func patchService(patch *cli.Patch, stored, given *pb.Service) error {
 		stored.Tls = normal.(*pb.Service).GetTls()
 	}
 	return nil
+}
+
+// clearDefaultTLS clears the CA and the name if they are the defaults. The server rejects them together with insecure_skip_verify,
+// and fills them in again when certificates are verified.
+func clearDefaultTLS(s *pb.Service) {
+	if s.GetTls().GetCa() == registry.SystemCA {
+		s.Tls.Ca = ""
+	}
+	if registry.AcceptsHostNames(s.GetNamespace(), s.GetName(), s.GetTls()) {
+		s.Tls.Name = ""
+	}
+}
+
+// checkSkipVerify rejects --tls-insecure-skip-verify while the service keeps a CA or a name of its own. Turning the flag off
+// again would not bring them back.
+func checkSkipVerify(changed, given *pb.BackendTLS) error {
+	if !given.GetInsecureSkipVerify() || given.GetCa()+given.GetName() != "" {
+		return nil
+	}
+	var kept []string
+	if changed.GetCa() != "" {
+		kept = append(kept, "tls.ca")
+	}
+	if changed.GetName() != "" {
+		kept = append(kept, "tls.name")
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	return fault.Field("--tls-insecure-skip-verify", "cannot be combined with the stored %s", strings.Join(kept, " and ")).
+		WithHint("add --remove %s, and set them again when you turn verification back on", strings.Join(kept, " --remove "))
 }

@@ -65,6 +65,11 @@ func setSurvival(o *operation, req *pb.SetSurvivalRequest) error {
 	var last *pb.SetSurvivalResponse
 	o.call = func(ctx context.Context, c *cli.Client, dryRun bool, _ *pb.MoveProgress) (_ *pb.MoveProgress, err error) {
 		req.Tenant, req.DryRun, req.Id = c.Tenant, dryRun, last.GetId()
+		if last == nil {
+			if err := resource.CheckSafeReturn(ctx, c, req); err != nil {
+				return nil, err
+			}
+		}
 		if !dryRun && last.GetProgress().GetDone() && req.GetSurvive() == pb.Survive_SURVIVE_REGION {
 			if err := resource.FederateOnce(ctx, c, cmp.Or(c.Tenant, "default"), req.GetNamespace()); err != nil {
 				return nil, err

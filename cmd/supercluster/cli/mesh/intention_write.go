@@ -82,7 +82,7 @@ func putIntention(ctx context.Context, a *cli.App, c *cli.Client, m *pb.Intentio
 			return fault.New(fault.Conflict, "intention %q was modified concurrently", m.GetName()).WithHint("run the command again")
 		}
 		old.Source, old.Destination, old.Action = m.GetSource(), m.GetDestination(), m.GetAction()
-		return patch.Apply(old, m)
+		return patchIntention(patch, old, m)
 	}}.Write(ctx, c)
 	if err != nil {
 		return err
@@ -170,4 +170,32 @@ func deletionWarnings(ctx context.Context, c *cli.Client, name string) []string 
 		return nil
 	}
 	return []string{intention.ReconnectText(m.GetDestination())}
+}
+
+// patchIntention changes a stored intention. A flag replaces one condition of its HTTP rule, because dropping the others would make
+// the intention match more requests.
+func patchIntention(patch *cli.Patch, stored, given *pb.Intention) error {
+	before := stored.GetHttp()
+	if err := patch.Apply(stored, given); err != nil {
+		return err
+	}
+	if len(before) == 0 || len(given.GetHttp()) == 0 || slices.Contains(patch.Removed(), "http") {
+		return nil
+	}
+	if len(before) > 1 {
+		return fault.New(fault.Invalid, "intention %q has %d HTTP rules, and flags describe only one", given.GetName(), len(before)).
+			WithHint("change it with `apply`, or add --remove http to replace all rules")
+	}
+	old, rule := before[0], stored.GetHttp()[0]
+	rule.HeaderPatterns = old.GetHeaderPatterns()
+	if !patch.Changed("prefix", "path", "regex") {
+		rule.Prefix, rule.Path, rule.Regex = old.GetPrefix(), old.GetPath(), old.GetRegex()
+	}
+	if !patch.Changed("method") {
+		rule.Methods = old.GetMethods()
+	}
+	if !patch.Changed("header") {
+		rule.Headers = old.GetHeaders()
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
 )
@@ -37,7 +38,8 @@ func findBackups(s *defaultsScan) error {
 		return err
 	}
 	region := "region " + status.GetRegion()
-	scheduled := "These schedules will be encrypted for the region's key, which a restore then requires. To keep plaintext, run after the upgrade"
+	scheduled := "These schedules will be encrypted for the region's key, which a restore then requires. " +
+		"To keep plaintext, run after the upgrade"
 	if key := status.GetSecrets(); key.GetKeyId() != "" || key.GetKms() != "" {
 		s.report(region, "`backup create` will encrypt for the region's key, so keep a copy of that key. To keep plaintext, run",
 			"supercluster backup create --plaintext --out DIR")
@@ -81,9 +83,13 @@ func findOldCLI(s *defaultsScan) error {
 
 func findSurvivingNamespaces(s *defaultsScan) error {
 	federation, err := scanCall(s, s.client.Federation.GetFederation, &pb.GetFederationRequest{})
+	if fault.Is(err, fault.Unsupported) { // a region without an identity is in no group
+		return nil
+	}
 	for _, n := range federation.GetGroup().GetNamespaces() {
 		s.report(fmt.Sprintf("namespace %s/%s", n.GetTenant(), n.GetNamespace()),
-			"A document that changes the group's members or turns `survive` off will be rejected. Compare your files with",
+			"Do not turn `survive` off before all regions are upgraded. A document that does so or changes the group's members "+
+				"will be rejected. Compare your files with",
 			fmt.Sprintf("supercluster get namespace %s -t %s", n.GetNamespace(), n.GetTenant()))
 	}
 	return err

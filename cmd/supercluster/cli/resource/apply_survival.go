@@ -99,6 +99,9 @@ func (r *applyRun) checkSurvival(ctx context.Context, x *applied, wanted *pb.Nam
 	if err := checkAllowed(stored.GetResource().GetNamespace(), req, plan); err != nil {
 		return err
 	}
+	if err := CheckSafeReturn(ctx, r.c, req); err != nil {
+		return err
+	}
 	r.a.Warn(x.kind.Name(), x.name, plan.GetProgress().GetWarnings())
 	return nil
 }

@@ -1,9 +1,13 @@
 package resource
 
 import (
+	"context"
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+	"supercluster/region/record"
 	"supercluster/registry"
 )
 
@@ -24,4 +28,20 @@ func checkAllowed(stored *pb.Namespace, req *pb.SetSurvivalRequest, plan *pb.Set
 		return nil
 	}
 	return registry.CheckMemberChange(req, stored, after)
+}
+
+// CheckSafeReturn keeps a server of release 0.5.0 from turning `survive` off, because it leaves the secrets unreadable that have
+// changed in the group.
+func CheckSafeReturn(ctx context.Context, c *cli.Client, req *pb.SetSurvivalRequest) error {
+	if req.GetSurvive() != pb.Survive_SURVIVE_NODE || !c.RunsPreviousRelease(ctx) {
+		return nil
+	}
+	stored, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{
+		Kind: record.KindNamespace.Name(), Tenant: req.GetTenant(), Name: req.GetNamespace(),
+	})
+	if err != nil || stored.GetResource().GetNamespace().GetSurvive() != pb.Survive_SURVIVE_REGION {
+		return err
+	}
+	return fault.New(fault.Unsupported, "the server runs release 0.5.0, which can leave secrets unreadable when it turns `survive` off").
+		WithHint("upgrade all regions of the group first")
 }

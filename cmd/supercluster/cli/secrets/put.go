@@ -128,6 +128,10 @@ func putCommand(a *cli.App) *cobra.Command {
 		// Creating an empty secret would report success and withdraw nothing.
 		request.UpdateOnly = request.GetValue() == nil && slices.Equal(request.GetUpdate(), []string{"regions"}) && len(request.GetSettings().GetRegions()) == 0
 		return write(a, cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
+			if request.GetMergeInactive() && c.RunsPreviousRelease(ctx) {
+				return fault.New(fault.Unsupported, "the server runs a version that does not support --merge-inactive").
+					WithHint("upgrade the region first")
+			}
 			request.Tenant, request.Namespace, request.Options = c.Tenant, c.Namespace, options
 			r, err := pb.NewSecretServiceClient(c.Writes).PutSecret(ctx, request)
 			if e, ok := fault.As(err); ok && e.Kind == fault.NotFound && request.GetUpdateOnly() {

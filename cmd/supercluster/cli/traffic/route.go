@@ -47,7 +47,7 @@ func routePutCommand(a *cli.App) *cobra.Command {
 		change := func(stored proto.Message) error { return patch.Apply(stored, &route) }
 		put, err := resource.Edit{Kind: record.KindRoute, Given: &route, Change: change, Expect: *expect, Message: *message}.Write(ctx, c)
 		if err != nil {
-			return err
+			return patch.Explain(err)
 		}
 		r := &pb.PutRouteResponse{Header: put.GetHeader(), Route: put.GetResource().GetRoute(), Warnings: put.GetWarnings()}
 		if a.Flags.Output == cli.OutputTable {
