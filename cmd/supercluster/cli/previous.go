@@ -7,8 +7,10 @@ import (
 	"supercluster/region/record"
 )
 
-// RunsPreviousRelease reports whether the server says that it runs release 0.5.0 or an older one.
+// RunsPreviousRelease reports whether the server runs release 0.5.0 or an older one. A caller who may not read the whole status
+// only learns the level of the region, so for that caller it is true until the upgrade has finished.
 func (c *Client) RunsPreviousRelease(ctx context.Context) bool {
-	status, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{})
-	return err == nil && status.GetVersionLevel() < record.LevelSafeDefaults
+	status, _ := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{}) // without a response, the next call fails too
+	level := max(status.GetFeatureLevel(), status.GetVersionLevel())
+	return level != 0 && level < record.LevelSafeDefaults
 }

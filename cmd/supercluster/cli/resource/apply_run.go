@@ -88,6 +88,9 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 	if err := r.checkFields(ctx, all); err != nil {
 		return err
 	}
+	if err := r.checkOmissions(ctx, all); err != nil {
+		return err
+	}
 	if err := r.takeSurvival(ctx, all); err != nil {
 		return err
 	}

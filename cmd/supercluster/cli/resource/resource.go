@@ -191,8 +191,11 @@ also contain the kind and name if they match the arguments. Use ` + "`apply`" + 
 					return err
 				}
 			}
-			_, m, _, _ := Unwrap(in)
+			kind, m, _, _ := Unwrap(in)
 			if err := CheckFields(ctx, c, m); err != nil {
+				return err
+			}
+			if err := checkPutOmission(ctx, c, kind, m); err != nil {
 				return err
 			}
 			options, err := c.WriteOptions(ctx, *message)
