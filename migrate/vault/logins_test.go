@@ -48,8 +48,10 @@ func TestCopyMethod_RolesNeedTheConfiguration(t *testing.T) {
 		states := map[string]string{}
 		copies := func(here any) bool {
 			to := serve(map[string]any{"GET auth/m/config": here, "PUT auth/m/config": test.written})
+			// This Vault has no entities, groups or policies to compare.
+			options := Options{Logins: &Listener{URL: to, Client: http.DefaultClient}, Force: true}
 			l := &loginImporter{
-				importer: &importer{Options: Options{Logins: &Listener{URL: to, Client: http.DefaultClient}}, source: source, report: &Report{}},
+				importer: &importer{Options: options, source: source, report: &Report{}},
 				states:   states, save: func(context.Context, string, string) error { return nil },
 			}
 			delete(states, "sys/auth/m") // the listener does not list the method
