@@ -242,5 +242,8 @@ func field(body []byte, path string) (string, error) {
 			return "", fmt.Errorf("the response has no field %s: %s", path, body)
 		}
 	}
+	if number, ok := value.(float64); ok { // Sprint would give a large one an exponent
+		return strconv.FormatFloat(number, 'f', -1, 64), nil
+	}
 	return fmt.Sprint(value), nil
 }
