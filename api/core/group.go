@@ -21,7 +21,7 @@ import (
 func (r *Reads) Current() *registry.View { return r.cfg.Views.View() }
 
 // InGroup reports whether the keys of a namespace are not in this region's store: it holds the namespace, the home
-// is a group, or they have left the group for another region. It reads no store.
+// is a group, or they have or may have left the group for another region. It reads the store only after a change of the system shard.
 func (r *Reads) InGroup(in registry.NamespaceKey) bool {
 	v := r.Current()
 	if v.Hold(in) != 0 || v.MovedTo(in) != "" {
@@ -31,7 +31,7 @@ func (r *Reads) InGroup(in registry.NamespaceKey) bool {
 		return false
 	}
 	tenant, namespace, ok := v.NamespaceIDs(in.Tenant, in.Namespace)
-	return ok && isGroup(v, r.cfg.Homes.Home(tenant, namespace, ""))
+	return ok && (isGroup(v, r.cfg.Homes.Home(tenant, namespace, "")) || r.cfg.Group != nil && r.cfg.Group.MayBeOutdated(tenant, namespace))
 }
 
 // anyInGroup reports whether InGroup is true for a namespace. A region that has lost its data learns the homes before it has holds.

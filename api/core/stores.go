@@ -22,6 +22,8 @@ type Group interface {
 	CoreFor(in registry.NamespaceKey) (*Core, error)
 	// Core returns the core of the replica. The error is NotHome if the region is not a member of a group.
 	Core() (*Core, error)
+	// MayBeOutdated reports whether a namespace has left the group, and the region has not learned yet where its data is.
+	MayBeOutdated(tenant, namespace uint32) bool
 	// EndDependents ends what depends on the tokens that the region has revoked. It can block.
 	EndDependents(ctx context.Context) error
 }

@@ -30,6 +30,8 @@ type Group interface {
 	Server() (*Server, error)
 	// Running is Server without the reason. It is cheap in a region without a group.
 	Running() *Server
+	// MayBeOutdated reports whether a namespace has left the group, and the region has not learned yet where its data is.
+	MayBeOutdated(tenant, namespace uint32) bool
 	// EndDependents ends the tokens and database leases of the group whose parent or holder this region has revoked. It can block.
 	EndDependents(ctx context.Context) error
 }

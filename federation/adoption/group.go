@@ -79,6 +79,27 @@ func (a *Adopter) groupOf(in Space, name string) (group *peering.Peer, held bool
 	return group, held, cmp.Or(err, failed)
 }
 
+// LeftGroup returns the time of the last move of a namespace out of a group, or 0. It uses the placements of all regions, because
+// that of this one does not change if it has missed both a move and the move back.
+func (a *Adopter) LeftGroup(in Space) (at int64, err error) {
+	var all []claim
+	err = a.cfg.Here.Read(func(r state.Reader) error {
+		s, err := readSpace(r, in)
+		if s != nil {
+			all = s.claims
+		}
+		return err
+	})
+	for _, c := range all {
+		for _, step := range c.stored.GetSteps() {
+			if c.prefix == "" && a.cfg.Peers.IsGroup(regionID(step.GetFrom())) {
+				at = max(at, step.GetTime())
+			}
+		}
+	}
+	return at, err
+}
+
 // checkMover fails for a move to or from a group that the group has not asked for.
 func (a *Adopter) checkMover(caller [16]byte, call *pb.MoveCall) error {
 	for _, id := range [][16]byte{regionID(call.GetFrom()), regionID(call.GetTo())} {

@@ -4,6 +4,8 @@ package node
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -126,4 +128,49 @@ func TestSurvival_FormerMemberServesWhatARetiringHomeGivesIt(t *testing.T) {
 	dc1.succeeds("region retire dc1 --to dc2 --move-data --yes")
 	dc2.shows("kv get k --timeout 1s", "kept")
 	dc3.shows("kv get k --timeout 1s", "has moved to region dc2")
+}
+
+func TestSurvival_OlderDiskServesNoOutdatedData(t *testing.T) {
+	// The home of the namespace is dc1 when the disk is copied, so with dc1 as the new home, the placement on that disk stays right.
+	for _, c := range []struct {
+		name, home string
+		startsLate bool
+	}{{"before the return", "dc1", false}, {"after the return", "dc1", true}, {"as the new home", "dc2", false}} {
+		t.Run(c.name, func(t *testing.T) {
+			_, all := startGroupRegions(t, 3)
+			dc1, dc2 := all[0], all[1]
+			dc2.do("kv put changed old")
+			dc2.do("kv put deleted old")
+			dc2.do("secret put db password=old")
+			old := filepath.Join(t.TempDir(), "old")
+			dc2.restart(func() { importOK(0, os.CopyFS(old, os.DirFS(dc2.Config.DataDir))) })
+			for _, line := range []string{enableSurvival, "kv put changed new", "kv delete deleted"} {
+				dc1.succeeds(line)
+			}
+			turnOff := "namespace federate default --survive node --home " + c.home
+			if c.startsLate {
+				dc1.succeeds(turnOff)
+				dc2.shows("kv get changed --timeout 1s", "has moved to region dc1")
+			}
+			dc2.restart(func() { dc2.Config.DataDir = old })
+			dc1.succeeds(turnOff)
+			dc2.shows("federation superseded", "deleted")
+			if c.home == "dc2" {
+				dc2.shows("kv get changed", "new")
+				dc2.omits("kv list", "deleted")
+				return
+			}
+			dc2.shows("kv get changed --timeout 1s", "has moved to region dc1")
+			dc2.shows("secret get db --timeout 1s", "has moved to region dc1")
+			dc1.shows("kv get changed", "new")
+
+			// The store that it begins is empty, and stays its own.
+			dc2.succeeds("namespace release default --yes")
+			dc2.succeeds("kv put own value")
+			dc2.omits("kv list", "changed")
+			dc2.omits("secret list", "db")
+			dc2.restart(func() {})
+			dc2.shows("kv get own", "value")
+		})
+	}
 }

@@ -195,6 +195,11 @@ func (j job) prepare(ctx context.Context, epoch uint64) error {
 	if !inGroup {
 		return waiting("the region has not learned that the group is the home of the namespace")
 	}
+	first := hold
+	first.Epoch = unreviewedHold // a region that has just been restored has no hold yet
+	if err := placeHold(ctx, h.cfg.Region, first, "federation"); err != nil {
+		return err
+	}
 	if err := h.setAsideRestored(ctx, j.ns); err != nil {
 		return err
 	}

@@ -226,6 +226,9 @@ func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error
 			c.State, c.Home, c.Stored, c.Source, c.Step = stateDisabling, idText(id), false, idText(id), ""
 			return 0, nil
 		}
+		if answer.Settles && !strings.Contains(c.Settling, idText(id)) {
+			c.Settling = strings.TrimSpace(c.Settling + " " + idText(id))
+		}
 		if failed = answer.explain(failed, c.federation.Homes().Name(id)); final(failed) && !final(err) {
 			err = failed
 		}
@@ -327,7 +330,7 @@ func (c *change) giveBack(ctx context.Context) error {
 		if err := c.checkProved(data); err != nil {
 			return err
 		}
-		c.Stored, c.Returned, c.Source, c.Step = false, true, c.Home, ""
+		c.Stored, c.Returned, c.Return, c.Source, c.Step = false, true, c.ID, c.Home, ""
 	case stepFailed:
 		return fault.New(fault.Conflict, "%s", c.Copying)
 	}

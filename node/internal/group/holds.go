@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
@@ -62,6 +63,12 @@ type report struct {
 	Lacks bool `json:"lacks,omitempty"`
 	// MovedTo is the ID of the region to which a group has given the data back.
 	MovedTo string `json:"moved_to,omitempty"`
+	// Return identifies that change, for a region that is expected to record it. Settles is set by such a region.
+	Return  uint64 `json:"return,omitempty"`
+	Settles bool   `json:"settles,omitempty"`
+
+	// left is the time of the last move out of a group that the asker knew before it asked.
+	left int64
 }
 
 func ask(ctx context.Context, f *federation.Federation, peer [16]byte, tenant uint32, q question) (answer report, err error) {
@@ -129,7 +136,10 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 	case q.Stored && h.hasLeftGroup(in, q.Home):
 		answer.Returned, err = h.hasData(in)
 	case q.Epoch != 0:
+		answer.Settles = h.cfg.Region.Status().FeatureLevel >= record.LevelSafeDefaults
 		err = h.holdData(ctx, from, in, q)
+	case ok && h.cfg.Views.View().Hold(in) == 0 && h.MayBeOutdated(tenant, namespace):
+		return answer, waiting("region %s is asking the group whether its data of namespace %q is outdated", h.name(h.self), q.Namespace)
 	default:
 		answer.Refusing, answer.HasKey = h.refusing(ctx), h.cfg.Ring.Protector(ctx) != ""
 		if doc := h.chosen(); doc != nil && h.inUse(doc) {
@@ -268,6 +278,9 @@ func (r *replica) answer(ctx context.Context, from [16]byte, tenant uint32, payl
 	answer := report{Needed: s.State != stateOff, Revision: r.store.Freshness().Positions.Data}
 	if s.Returned {
 		answer.MovedTo = s.Source
+	}
+	if s.Returned && strings.Contains(s.Settling, idText(from)) {
+		answer.Return = s.Return
 	}
 	return json.Marshal(answer)
 }

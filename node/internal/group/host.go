@@ -75,6 +75,8 @@ type Host struct {
 	replica atomic.Pointer[replica]
 	// remembered has the namespaces that the files of this server list as served by a group.
 	remembered atomic.Pointer[namespaceSet]
+	// sightings has the last sighting of each namespace, by a record.Hold without an epoch.
+	sightings sync.Map
 	// kept has the kept replicas of this server. finding serializes its updates, and keeping those of the group's list.
 	kept             atomic.Pointer[keptSet]
 	finding, keeping sync.Mutex

@@ -140,7 +140,7 @@ func (h *Host) Release(ctx context.Context, req *pb.ReleaseNamespaceRequest, pri
 		case inGroup && !errors.Is(serving, record.ErrHeld) && !failover.Refused(serving):
 			return fault.New(fault.Conflict, "namespace %q survives the loss of its region, so its data is in the group", ns.Namespace).
 				WithHint("first run `supercluster namespace federate %s --survive node --home REGION`", ns.Namespace)
-		case inGroup || view.Hold(ns) > adoption.RetirementHold:
+		case inGroup || view.Hold(ns) > adoption.RetirementHold || h.MayBeOutdated(hold.Tenant, hold.Namespace):
 			return fault.Wrap(fault.Unavailable, record.ErrHeld, "namespace %q has not left the group", ns.Namespace).
 				WithHint("`supercluster federation status` in a member shows whether it is about to")
 		}

@@ -58,6 +58,10 @@ type setting struct {
 	Source string `json:"source,omitempty"`
 	// Returned is set once Source has got the data back from the group, until the setting is turned on again.
 	Returned bool `json:"returned,omitempty"`
+	// Return is the ID of the change that has set Returned. Settling has the IDs of the regions that have held the namespace and that
+	// record its return, with spaces between them. One of these without that record has outdated data.
+	Return   uint64 `json:"return,omitempty"`
+	Settling string `json:"settling,omitempty"`
 	// Others has the IDs of further regions whose data moves to the group, with spaces between them. Turn counts those that have
 	// taken the current step.
 	Others string `json:"others,omitempty"`
@@ -218,7 +222,7 @@ func (s setting) next(state, home, principal string) setting {
 	id := max(s.ID+3, uint64(time.Now().UnixMicro()))
 	return setting{
 		State: state, ID: id, Home: home, Principal: principal, Stored: s.Stored, Source: s.Source, Others: s.Others, revision: s.revision,
-		Returned: s.Returned && state == stateDisabling,
+		Returned: s.Returned && state == stateDisabling, Return: s.Return, Settling: s.Settling,
 	}
 }
 

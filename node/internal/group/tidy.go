@@ -24,7 +24,8 @@ const retireAfter = 30 * time.Second
 func (h *Host) tidy(ctx context.Context) {
 	passedOver, unneeded := map[string]time.Time{}, map[record.Hold]time.Time{}
 	for lifecycle.Sleep(ctx, reviewEvery) {
-		err := errors.Join(h.releaseHolds(ctx, unneeded), h.followMoved(ctx), h.removeUnused(ctx, passedOver), h.removeFormerServers(ctx))
+		err := errors.Join(h.followReturns(ctx), h.releaseHolds(ctx, unneeded), h.followMoved(ctx),
+			h.removeUnused(ctx, passedOver), h.removeFormerServers(ctx))
 		if err != nil {
 			h.cfg.Log.Debug("cannot tidy up after a group; retrying", "error", err)
 		}
@@ -57,6 +58,12 @@ func (h *Host) release(ctx context.Context, hold record.Hold, unneeded map[recor
 	if err != nil {
 		return err
 	}
+	ns, _ := h.cfg.Views.View().NamespaceNamed(hold.Tenant, hold.Namespace)
+	if !mirrored && !groups.Needed {
+		if mirrored, err = h.supersede(ctx, ns, hold, groups); err != nil {
+			return err
+		}
+	}
 	if mirrored { // a leader of an earlier release does not name the region
 		groups.MovedTo = cmp.Or(groups.MovedTo, idText(h.cfg.Federation.Homes().Home(hold.Tenant, hold.Namespace, "").Region))
 	}
@@ -65,7 +72,6 @@ func (h *Host) release(ctx context.Context, hold record.Hold, unneeded map[recor
 			return err
 		}
 	}
-	ns, _ := h.cfg.Views.View().NamespaceNamed(hold.Tenant, hold.Namespace)
 	if mirrored && (!groups.Needed || h.chosen() == nil) {
 		if unneeded[hold].IsZero() {
 			unneeded[hold] = time.Now()
@@ -76,6 +82,9 @@ func (h *Host) release(ctx context.Context, hold record.Hold, unneeded map[recor
 		err = h.dropMirror(ctx, ns, hold)
 	}
 	if err != nil || groups.Needed {
+		return err
+	}
+	if err := h.settle(ctx, hold, groups); err != nil {
 		return err
 	}
 	return overtake(ctx, h.cfg.Region, hold, groups.Revision, "federation")
@@ -90,6 +99,9 @@ func (h *Host) askGroups(ctx context.Context, hold record.Hold) (all report, _ e
 	if !ok || err != nil || !home.Known || h.groupDocument(home.Region) != nil {
 		return report{Needed: true}, err
 	}
+	if all.left, err = f.Adopter().LeftGroup(adoption.Space{Tenant: hold.Tenant, Namespace: hold.Namespace}); err != nil {
+		return report{Needed: true}, err
+	}
 	peers, _ := f.Homes().List()
 	for _, p := range peers {
 		if p.Doc.GetGroup() == nil || !f.SharedWith(p.ID, hold.Tenant) {
@@ -102,7 +114,9 @@ func (h *Host) askGroups(ctx context.Context, hold record.Hold) (all report, _ e
 		if slices.Contains(p.Doc.GetGroup().GetMembers(), h.self) {
 			all.Revision = max(all.Revision, answer.Revision)
 		}
-		all.MovedTo = cmp.Or(all.MovedTo, answer.MovedTo)
+		if all.MovedTo == "" || answer.Return > all.Return {
+			all.MovedTo, all.Return = answer.MovedTo, answer.Return
+		}
 	}
 	return all, nil
 }

@@ -1,0 +1,181 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"supercluster/federation/adoption"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry"
+)
+
+// A region normally learns that a namespace has left the group when it releases its hold. One that has started from an older disk or
+// backup has no hold, and may have data that the group has since replaced. It sees the move in the placements, and asks the group.
+
+// settlement is the value of a setting that says how far this region has followed the moves of a namespace.
+type settlement struct {
+	// Left is the time of the last move out of a group about which it has asked the groups.
+	Left int64 `json:"left"`
+	// Return identifies the last return from a group for which it has given up its own data.
+	Return uint64 `json:"return,omitempty"`
+}
+
+func settlementKey(at record.Hold) record.Key {
+	return settingKey(fmt.Sprintf("settled/%08x/%08x", at.Tenant, at.Namespace))
+}
+
+func (h *Host) settlementOf(at record.Hold) (settlement, error) {
+	var s settlement
+	err := read(h.cfg.Region, func(rows state.Reader) error {
+		rec, found, err := state.Get(rows, settlementKey(at), 0)
+		if err != nil || !found {
+			return err
+		}
+		return json.Unmarshal(rec.Value, &s)
+	})
+	return s, err
+}
+
+// settle records that this region has acted on a report of the groups.
+func (h *Host) settle(ctx context.Context, at record.Hold, groups report) error {
+	old, err := h.settlementOf(at)
+	next := settlement{Left: max(old.Left, groups.left), Return: max(old.Return, groups.Return)}
+	if err != nil || next == old {
+		return err
+	}
+	value, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+	put := record.TxnOp{Type: record.TxnPut, Key: settlementKey(at), Value: value}
+	txn := &record.Txn{Shard: record.ShardSystem, Writer: writer("federation"), Then: []record.TxnOp{put}}
+	_, err = h.cfg.Region.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn})
+	return err
+}
+
+// sighting is a result of hasLeftUnseen at a system revision.
+type sighting struct {
+	revision uint64
+	unseen   bool
+}
+
+// hasLeftUnseen reports whether a namespace has left a group since the region last asked about it. It is true if the store cannot be
+// read.
+func (h *Host) hasLeftUnseen(tenant, namespace uint32) bool {
+	if !h.cfg.Views.View().PeersWithGroup() {
+		return false
+	}
+	at, revision := record.Hold{Tenant: tenant, Namespace: namespace}, h.cfg.Region.Freshness().Positions.System
+	if known, ok := h.sightings.Load(at); ok && known.(sighting).revision == revision {
+		return known.(sighting).unseen
+	}
+	left, err := h.cfg.Federation.Adopter().LeftGroup(adoption.Space{Tenant: tenant, Namespace: namespace})
+	if err != nil {
+		return true
+	}
+	s, err := h.settlementOf(at)
+	if err != nil {
+		return true
+	}
+	h.sightings.Store(at, sighting{revision, left > s.Left})
+	return left > s.Left
+}
+
+// MayBeOutdated reports whether the region must ask the groups before it uses its own data of a namespace.
+func (h *Host) MayBeOutdated(tenant, namespace uint32) bool {
+	return h.hasLeftUnseen(tenant, namespace) && h.cfg.Region.Status().FeatureLevel >= record.LevelSafeDefaults
+}
+
+// followReturns asks the groups about each namespace that has left one while the region had no hold. It runs on the leader of the region.
+func (h *Host) followReturns(ctx context.Context) (err error) {
+	view := h.cfg.Views.View()
+	if !view.PeersWithGroup() || h.fence().Fence != record.FenceNone {
+		return nil
+	}
+	for tenant := range view.Tenants() {
+		for ns := range view.Namespaces(tenant.GetName()) {
+			if view.Hold(registry.NamespaceOf(tenant.GetName(), ns.GetName())) == 0 && h.hasLeftUnseen(tenant.GetId(), ns.GetId()) {
+				err = errors.Join(err, h.followReturn(ctx, record.Hold{Tenant: tenant.GetId(), Namespace: ns.GetId(), Epoch: unreviewedHold}))
+			}
+		}
+	}
+	return err
+}
+
+// followReturn gives a region that has missed a return the hold that it lacks. The release of that hold does the rest.
+func (h *Host) followReturn(ctx context.Context, hold record.Hold) error {
+	groups, err := h.askGroups(ctx, hold)
+	if err != nil || groups.Needed {
+		return err
+	}
+	outdated, err := h.isOutdated(hold, groups)
+	if err != nil {
+		return err
+	}
+	if !outdated {
+		return h.settle(ctx, hold, groups)
+	}
+	if h.cfg.Region.Status().FeatureLevel < record.LevelSafeDefaults { // its backup is older than its upgrade
+		return nil
+	}
+	if err := h.noteMoved(ctx, hold, groups.MovedTo); err != nil { // no client can get a lease from now on
+		return err
+	}
+	if err := h.revokeLeases(ctx, hold); err != nil {
+		return err
+	}
+	return placeHold(ctx, h.cfg.Region, hold, "federation")
+}
+
+// isOutdated reports whether this region's data of a namespace is older than a return to another region.
+func (h *Host) isOutdated(at record.Hold, groups report) (bool, error) {
+	s, err := h.settlementOf(at)
+	return err == nil && groups.Return > s.Return && groups.MovedTo != h.self, err
+}
+
+// revokeLeases ends the leases of outdated data, which prevent a hold. They had all ended before the namespace moved to the group.
+func (h *Host) revokeLeases(ctx context.Context, at record.Hold) error {
+	var all []record.LeaseKey
+	if err := read(h.cfg.Region, func(rows state.Reader) error {
+		leases, err := state.Leases(rows, record.LeaseKey{Tenant: at.Tenant, Namespace: at.Namespace}, record.MaxOps)
+		for _, l := range leases {
+			all = append(all, record.LeaseKey{Tenant: at.Tenant, Namespace: at.Namespace, ID: l.ID})
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	for _, lease := range all {
+		revoke := &record.Revoke{Lease: lease, Writer: writer("federation")}
+		if _, err := h.cfg.Region.Propose(ctx, record.Op{Type: record.OpRevoke, Revoke: revoke}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// supersede lists the outdated data of a held namespace, and marks it as a mirror, which is deleted before the hold ends. It returns
+// false if the data is not outdated.
+func (h *Host) supersede(ctx context.Context, ns registry.NamespaceKey, hold record.Hold, groups report) (bool, error) {
+	if outdated, err := h.isOutdated(hold, groups); err != nil || !outdated {
+		return false, err
+	}
+	own, err := h.cfg.Data.Open(ns)
+	if err != nil {
+		return false, err
+	}
+	defer own.Close()
+	if own.Hold != hold.Epoch {
+		return false, errChanged
+	}
+	if err := own.SetAside(ctx, nil, idOf(h.self)); err != nil {
+		return false, err
+	}
+	if err := h.withdrawReplicas(ctx, ns); err != nil {
+		return false, err
+	}
+	return true, h.markMirror(ctx, ns, hold.Epoch, true)
+}
