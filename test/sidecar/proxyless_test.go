@@ -171,7 +171,7 @@ func TestProxyless_JoinsTheMeshWithoutAFailedCall(t *testing.T) {
 		uses(one)
 		u.registerAt("db", "db-1", mutual, "--proxyless")
 		uses(mutual)
-		u.registerAt("db", "db-1", one)
+		u.registerAt("db", "db-1", one, "--proxyless=false")
 	}
 	u.registerAt("db", "db-2", two)
 	u.registerAt("db", "db-3", mutual, "--proxyless")
