@@ -135,6 +135,6 @@ func TestSurvival_KeysOfAnOlderBackupAreSuperseded(t *testing.T) {
 	if got := strings.TrimSpace(dc1.do("kv get large")); got != large {
 		t.Errorf("the restored key has %d bytes", len(got))
 	}
-	dc2.checkInput("", "federation superseded --discard", true, "4 superseded")
+	dc2.checkInput("", "federation superseded --discard --yes", true, "4 superseded")
 	dc2.shows("federation superseded", "0 of 0")
 }
