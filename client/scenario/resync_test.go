@@ -88,7 +88,7 @@ func (s *suite) restore(t *testing.T) {
 		t.Fatalf("the restored region is at revision %d, which is not above %d", revision, lost)
 	}
 
-	lost = diverge("lost again")
+	diverge("lost again")
 	s.clients.whilePaused(t, func() {
 		s.restoreFrom(t, backup)
 		advance(s.settle(t).Revision + 50)
