@@ -57,7 +57,7 @@ test("a Consul lock is listed with its holder", async ({ page, dev }) => {
     const { locks, next_page_token } = await call(
       dev,
       "GET",
-      `/locks?namespace=elected&page_size=1&prefix=${prefix}&page_token=${token}`,
+      `/locks?namespace=elected&page_size=1${prefix && `&prefix=${prefix}`}&page_token=${token}`,
     );
     return [...locks.map(({ name }) => name), ...(next_page_token ? await names(prefix, next_page_token) : [])];
   }

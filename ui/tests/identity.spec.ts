@@ -68,8 +68,11 @@ test("a draft that may contain a credential stays out of the session storage", a
   // The credential can also be in the text that the user started from, or be the whole value.
   for (const name of ["old", "db/password"]) {
     await page.goto(entries.url(name));
-    await replaceText(page, "harmless");
-    await expect(page.getByText("too confidential")).toBeVisible();
+    // The editor of a page that has just loaded can miss the first input.
+    await expect(async () => {
+      await replaceText(page, "harmless");
+      await expect(page.getByText("too confidential")).toBeVisible({ timeout: 2000 });
+    }).toPass();
     expect(await stored(page)).toBe("{}");
   }
 });

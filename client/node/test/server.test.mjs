@@ -21,7 +21,8 @@ test("get, put and delete", async (t) => {
   await assert.rejects(client.put(name, 1, { expectRevision: revision + 99 }), { kind: "conflict" });
   await assert.rejects(client.put(name, "{", { format: "json" }), { kind: "invalid" });
   const second = await client.put(name, 2, { expectRevision: revision, requestId: "once" });
-  assert.equal(await client.put(name, 3, { requestId: "once" }), second);
+  assert.equal(await client.put(name, 2, { expectRevision: revision, requestId: "once" }), second);
+  await assert.rejects(client.put(name, 3, { requestId: "once" }), { kind: "conflict" });
   await assert.rejects(client.delete(name, { expectRevision: revision }), { kind: "conflict" });
   const deleted = await client.delete(name, { requestId: "delete" });
   assert.equal(await client.delete(name, { requestId: "delete" }), deleted);

@@ -83,7 +83,9 @@ def test_formats(client, format, text):
 
 def test_conditional_and_repeated_writes(client):
     first = client.put("a", 1, create_only=True, request_id=(request_id := f"{id(client)}"))
-    assert client.put("a", 2, request_id=request_id) == first
+    assert client.put("a", 1, create_only=True, request_id=request_id) == first
+    with pytest.raises(ConflictError):
+        client.put("a", 2, request_id=request_id)
     with pytest.raises(ExistsError):
         client.put("a", 2, create_only=True)
     second = client.put("a", 2, expect_revision=client.get_entry("a").revision)
