@@ -11,7 +11,7 @@ test("webhooks show their status, and can be tested", async ({ page, dev }) => {
   });
   await once(receiver.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`;
-  const webhook = (name: string, path: string, prefix: string) =>
+  const webhook = (name: string, path: string, prefix?: string) =>
     JSON.stringify({ kind: "webhook", name, url: url + path, kinds: ["config", "health"], prefix, secret });
   const secret = `whsec_${"A".repeat(32)}`;
   const card = (name: string) => page.locator("section", { has: page.getByRole("heading", { name }) });
@@ -22,7 +22,7 @@ test("webhooks show their status, and can be tested", async ({ page, dev }) => {
   await expect(page.getByText("This namespace has no webhooks")).toBeVisible();
   try {
     const odd = webhook("odd", `/${hostile.long}`, `${hostile.markup} ${hostile.rightToLeft}`);
-    await dev.apply(`[${webhook("billing", "/down", "")}, ${webhook("deploys", "/up", "shop/")}, ${odd}]`, "-t hooks");
+    await dev.apply(`[${webhook("billing", "/down")}, ${webhook("deploys", "/up", "shop/")}, ${odd}]`, "-t hooks");
     await dev.sh("supercluster config put shop/limit 5 -t hooks");
     await expect(card("deploys")).toContainText("1 event");
     await expect(card("billing")).toContainText("The receiver responded with 503");
