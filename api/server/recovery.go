@@ -108,6 +108,10 @@ func (h *consulHandler) guardRead(
 		return handle
 	}
 	ahead := func(at record.Positions) bool {
+		// A restore raises the revision above those that it has lost. Until it has, they are ahead anyway.
+		if restore, _ := record.RestoreOf(h.s.cfg.Region); restore.Lost(record.ShardData, r.Index) {
+			return true
+		}
 		if e.LastIndex != nil {
 			return r.Index > max(1, e.LastIndex(r, at))
 		}
