@@ -308,7 +308,9 @@ func (v vaultImport) testLimitedTokens(t *testing.T) {
 	v.must(t, `{"kind":"role","name":"importer","rules":[{"verbs":["get","put"],"kinds":["secret"]}]}`, "apply", "-f", "-")
 	v.must(t, `{"kind":"binding","tenant":"default","name":"importer","roles":["importer"],"subjects":[{"token":"importer"}]}`, "apply", "-f", "-")
 	t.Setenv("SUPERCLUSTER_TOKEN", strings.TrimSpace(v.must(t, "", "token", "create", "importer")))
-	v.imports(t, "secret/l", 3, map[string]string{
+	// This token cannot read which roles were imported earlier.
+	v.imports(t, "secret/l/open", 3, map[string]string{"secret/l/open": "failed 0 cannot verify"})
+	v.imports(t, "secret/l --force", 3, map[string]string{
 		"secret/l/open": "copied 1 not read back", "secret/l/dataonly": "copied 1 its settings were not copied",
 		"secret/l/denied": "failed 0 Vault returned 403", "secret/l/hidden/": "failed 0 cannot list the folder",
 	})
