@@ -12,8 +12,8 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
-	"supercluster/xds/ir"
 	"supercluster/registry/access"
+	"supercluster/xds/ir"
 )
 
 // candidate is a member of a set that the files no longer contain.

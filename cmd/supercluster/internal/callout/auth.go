@@ -46,9 +46,6 @@ SIGHUP reloads --secrets and the certificates in --tls-cert, --tls-key and --tls
   supercluster auth --listen 10.0.0.7:8512 --tls-cert auth.pem --tls-key auth.key --tls-ca ca.pem`,
 		Args: cli.Args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if cli.FlagIsSet(cmd, "namespace") && a.Flags.Namespace != registry.DefaultNamespace {
-				return fault.Field("--namespace", "has no effect: the authenticator serves all namespaces of its tenant").WithHint("omit the flag")
-			}
 			return runAuthenticator(cmd.Context(), a, &f)
 		},
 	}
