@@ -284,7 +284,8 @@ func (c consulImport) testAccess(t *testing.T) {
 	c.here.want(t, "kv/d/?keys", `["d/open","d/secret"]`)
 
 	for line, want := range map[string]int{
-		"--prune --consul-token-file " + file: 3, "--only keys": 2, "--only services --prefix a": 2, "--verify --prune": 2, "--datacenter none": 2,
+		"--prune --consul-token-file " + file: 3, "--only keys": 2, "--only services --prefix a": 2,
+		"--verify --prune": 2, "--datacenter none": 2,
 		"--consul-addr " + c.here.url: 2, "--consul-addr http://user:CANARY@127.0.0.1": 2, "--consul-token-file CANARY": 2, "-n none": 4,
 	} {
 		if out, text, code := c.run(t, "", append([]string{"import", "consul"}, strings.Fields(line)...)...); code != want || strings.Contains(out+text, "CANARY") {
