@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -27,6 +28,7 @@ import (
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
@@ -155,7 +157,12 @@ func (w *keyWorld) etcdLine(t *testing.T, conn *grpc.ClientConn, r *row, s sampl
 				t.Errorf("%s as %s:\nof another tenant: %q\nof an absent tenant: %q", s.method, caller, other.text, absent.text)
 			}
 		}
-		o := call(shop)
+		var o outcome
+		// The snapshot of the previous caller can still occupy the tenant's only slot, which says nothing about permissions.
+		wait.For(t, time.Minute, "a free slot for a snapshot", func() bool {
+			o = call(shop)
+			return s.method != "Maintenance/Snapshot" || o.decision() != "allow" || strings.HasSuffix(o.text, "<nil>")
+		})
 		if decisions[caller] = o.decision(); strings.Contains(o.text, rivalMarker) || o.decision() != "allow" && strings.Contains(o.text, shopMarker) {
 			t.Errorf("%s reveals a value to %s: %q", s.method, caller, o.text)
 		}
