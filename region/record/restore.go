@@ -50,11 +50,16 @@ func (r Restore) Check(shard uint32, revision uint64) error {
 
 // NextVersion returns the number that follows a version of a secret or a transit key, which was created at a time in Unix seconds.
 // If that precedes the restore, the result is above the numbers that may have been lost. It grows with the time of the restore, so
-// it also passes those that were issued after an earlier restore of the same backup.
+// it also passes those that were issued after an earlier restore of the same backup. The first version, which follows 0, skips too,
+// because the restore may have lost a whole secret or key of the same name.
 func (r Restore) NextVersion(version uint64, created int64) uint64 {
-	if r.Time == 0 || created >= r.Time {
+	if r.Time == 0 || version > 0 && created >= r.Time {
 		return version + 1
 	}
-	clock := uint64(max(r.Time-versionEpoch, 0))
-	return max(clock, version+versionGap+clock%versionGap)
+	return max(r.clock(), r.AfterGap(version))
 }
+
+// AfterGap returns the lowest number to which a version may skip. It varies with the time of the restore.
+func (r Restore) AfterGap(version uint64) uint64 { return version + versionGap + r.clock()%versionGap }
+
+func (r Restore) clock() uint64 { return uint64(max(r.Time-versionEpoch, 0)) }

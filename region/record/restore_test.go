@@ -23,6 +23,12 @@ func TestRestore_NextVersion(t *testing.T) {
 	if next := first.NextVersion(skipped, year2030); next != skipped+1 {
 		t.Errorf("a version from after the restore is followed by %d", next)
 	}
+	if created, again := first.NextVersion(0, year2030+day), second.NextVersion(0, year2030+day); created < 1000 || again <= created+50 {
+		t.Errorf("a new secret begins at %d, and at %d after a second restore", created, again)
+	}
+	if created := (record.Restore{}).NextVersion(0, 0); created != 1 {
+		t.Errorf("without a restore, a new secret begins at %d", created)
+	}
 	if next := (record.Restore{}).NextVersion(3, 0); next != 4 {
 		t.Errorf("without a restore, version 3 is followed by %d", next)
 	}

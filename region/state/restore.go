@@ -78,13 +78,14 @@ func (m *machine) restored(op *record.Op, r *record.Result) error {
 	return m.writePlan()
 }
 
-// skipLostVersions raises the version of a record that changes for the first time since a restore, because a transaction can compare
-// it with one that the restore has lost.
+// skipLostVersions raises the version of a record that is written for the first time since a restore, because a transaction can
+// compare it with one that the restore has lost. A new key still has version 1, which etcd's API promises.
 func (m *machine) skipLostVersions(before version, next *record.Record) {
-	if before.revision >= m.head.Restored || !before.live() || next.CreateRevision != before.head.CreateRevision {
+	if m.head.Restored == 0 {
 		return
 	}
-	if kind := next.Key.Kind; kind == record.KindKV || kind == record.KindConfig {
+	older := before.live() && before.revision < m.head.Restored && next.CreateRevision == before.head.CreateRevision
+	if kind := next.Key.Kind; kind == record.KindKV && older || kind == record.KindConfig && (older || !before.live()) {
 		next.Version = max(next.Version, m.head.Restored)
 	}
 }

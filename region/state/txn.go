@@ -208,8 +208,8 @@ func (m *machine) planPut(op *record.TxnOp, a *record.TxnOpResult, r *record.Res
 	}
 	if before.live() && !joinsQueue(op, &before) {
 		c.record.CreateRevision, c.record.Version = before.head.CreateRevision, before.head.Version+1
-		m.skipLostVersions(before, &c.record)
 	}
+	m.skipLostVersions(before, &c.record)
 	if m.history(op.Key.Kind) {
 		c.record.Attributes.Writer, c.ordinal = m.plan.writer, before.head.Ordinal+1
 	}

@@ -73,10 +73,10 @@ func (d *Draft) Add(value *pb.SecretValue) (*pb.SecretVersion, error) {
 // nextVersion returns the number of a new version, which is none that a restore may have lost.
 func (d *Draft) nextVersion() (uint64, error) {
 	restore, err := d.store.LastRestore()
-	status := d.Secret.GetStatus()
-	if err != nil || !d.Exists {
-		return status.GetVersion() + 1, err
+	if err != nil {
+		return 0, err
 	}
+	status := d.Secret.GetStatus()
 	created := cmp.Or(secretspec.Version(d.Secret, 0).GetCreated(), status.GetCreated()).GetSeconds()
 	if d.meta.ModifyRevision <= restore.Backup && len(d.values) == 0 {
 		created = 0 // it is from the backup, whatever the clocks say

@@ -195,7 +195,7 @@ func TestVaultEngines_Restore(t *testing.T) {
 	withoutKey := importOK(os.ReadFile(n.config))
 	importOK(0, errors.Join(os.WriteFile(key, []byte(strings.Repeat("k", 42)+"g="), 0o600),
 		os.WriteFile(n.config, fmt.Appendf(nil, "%ssecrets: {key: %q}\n", withoutKey, key), 0o600)))
-	var ciphertext, lost, login string
+	var ciphertext, lost, ofLostKey, login string
 	var revoked vaultEndpoint
 	n.whileServing(t, func() {
 		e.token = n.newAdministrator(t, "", "init", "--config", n.config)
@@ -210,6 +210,7 @@ func TestVaultEngines_Restore(t *testing.T) {
 		}
 		e.ok(t, "PUT transit/keys/a/rotate", "")
 		lost = cipherBody(e.ok(t, "PUT transit/encrypt/a", plainCanary).text("ciphertext"))
+		ofLostKey = cipherBody(e.ok(t, "PUT transit/encrypt/late", plainCanary).text("ciphertext"))
 		e.as("").want(t, "PUT auth/approle/login", login, 200, "")
 		revoked.set(t, "auth/token/revoke-self", "")
 		wait.For(t, time.Minute, "the audit entry", func() bool {
@@ -245,6 +246,12 @@ func TestVaultEngines_Restore(t *testing.T) {
 		e.ok(t, "PUT transit/keys/a/rotate", "")
 		e.want(t, "PUT transit/decrypt/a", cipherBody(rotated), 200, plainCanary)
 		e.want(t, "PUT transit/decrypt/a", ciphertext, 200, plainCanary)
+		created := e.ok(t, "PUT transit/encrypt/late", plainCanary).text("ciphertext")
+		e.want(t, "PUT transit/decrypt/late", cipherBody(created), 200, plainCanary)
+		e.want(t, "PUT transit/decrypt/late", ofLostKey, 400, "restored without version 1")
+		e.want(t, "PUT transit/keys/late/config", `{"min_decryption_version":1,"deletion_allowed":true}`, 200, "")
+		e.want(t, "PUT secret/data/late", `{"options":{"cas":0},"data":{"k":"v"}}`, 200, "")
+		e.want(t, "PUT secret/data/late", `{"options":{"cas":1},"data":{"k":"stale"}}`, 400, "check-and-set")
 		revoked.want(t, "GET auth/token/lookup-self", "", 200, "")
 		for _, found := range regexp.MustCompile(`revoked the (?:token|secret ID) (\w+)`).FindAllStringSubmatch(audited, -1) {
 			shell(strings.NewReplacer("ACCESSOR", found[1], "TENANT", "default").Replace(revoke))

@@ -120,9 +120,10 @@ func (s *Space) addVersion(ctx context.Context, t *txn, m *Mount, k *Key) error 
 	if err != nil {
 		return err
 	}
-	version := 1
-	if latest := k.Latest(); latest > 0 {
-		version = int(restore.NextVersion(uint64(latest), k.createdAt(latest)))
+	latest := k.Latest()
+	version := int(restore.NextVersion(uint64(latest), k.createdAt(latest)))
+	if version > latest+1 && !s.engines.store.HasLevel(record.LevelSafeDefaults) {
+		version = k.leaveGap(t, restore, version)
 	}
 	if version == len(k.Created)+1 {
 		k.Created = append(k.Created, time.Now().Unix())
@@ -162,16 +163,19 @@ func (s *Space) RotateKey(ctx context.Context, m *Mount, name string) (*Key, err
 // ConfigureKey lets edit change the minimum versions of a key, and whether it can be deleted.
 func (s *Space) ConfigureKey(ctx context.Context, m *Mount, name string, edit func(*Key)) (*Key, error) {
 	return s.changeKey(ctx, m, name, func(_ *txn, k *Key) error {
+		before := k.MinDecryption
 		edit(k)
-		return k.checkMinimums()
+		return k.checkMinimums(before)
 	})
 }
 
-func (k *Key) checkMinimums() error {
+// checkMinimums accepts the MinDecryption that the key had before even without such a version: a key that is created after a
+// restore has no version 1.
+func (k *Key) checkMinimums(before int) error {
 	switch {
 	case k.MinDecryption < 1 || k.MinDecryption > k.Latest():
 		return fault.Field("min_decryption_version", "must be between 1 and the latest version, %d", k.Latest())
-	case !k.Has(k.MinDecryption):
+	case k.MinDecryption != before && !k.Has(k.MinDecryption):
 		return fault.Field("min_decryption_version", "cannot be %d, because the key was restored without that version", k.MinDecryption)
 	case k.MinEncryption != 0 && (k.MinEncryption < k.MinDecryption || k.MinEncryption > k.Latest()):
 		return fault.Field("min_encryption_version", "must be 0, or between min_decryption_version and the latest version, %d", k.Latest())

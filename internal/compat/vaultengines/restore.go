@@ -84,7 +84,7 @@ func (k Key) checkRestored(versions map[int]KeyVersion) error {
 	for number := range versions {
 		k.Created[number-1] = 1
 	}
-	return k.checkMinimums()
+	return k.checkMinimums(0)
 }
 
 // missingVersions returns the versions that a key lacks, newest first. It fails if another one differs.
