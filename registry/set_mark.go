@@ -1,9 +1,14 @@
 package registry
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"regexp"
 	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
 )
 
 // SetMark is the end of the change message of a version that `apply --set` wrote. It travels with the record, so a
@@ -43,4 +48,26 @@ func (m SetMark) AppendTo(text string) string {
 		text += " [region " + m.Region + "]"
 	}
 	return strings.TrimSpace(text + " [set " + m.Path + "]")
+}
+
+// IsOn reports whether the last write of a record had this mark.
+func (m SetMark) IsOn(rec *record.Record) bool {
+	if rec.Key.Kind == record.KindInstance {
+		return rec.Attributes.LockIndex == m.digest()
+	}
+	_, mark := CutSetMark(rec.Attributes.Writer.Message)
+	return mark == m
+}
+
+// digest stands for the mark in an instance, which has no change message. It is stored as the LockIndex, which peers of all releases
+// return, and which has no other meaning until the instance is drained.
+func (m SetMark) digest() uint64 {
+	sum := sha256.Sum256([]byte(m.AppendTo("")))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// StoresSetMark reports whether an item is an instance that records its set. One for the `to` of a route belongs to that route.
+func (x Item) StoresSetMark() bool {
+	in, ok := x.Message.(*pb.Instance)
+	return ok && in.GetMetadata()[RouteMark] == ""
 }

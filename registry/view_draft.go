@@ -86,6 +86,9 @@ func (d *Draft) releases(x Item) bool {
 func (d *Draft) Put(x Item) (op record.Op, stored proto.Message, err error) {
 	if in, ok := x.Message.(*pb.Instance); ok {
 		op, stored, err = d.register(in)
+		if _, mark := CutSetMark(d.write.Writer.Message); err == nil && mark.Region != "" && x.StoresSetMark() {
+			op.Txn.Then[0].Attributes.LockIndex = mark.digest()
+		}
 	} else {
 		c := Condition{AtOnce: d.atOnce, firstRoute: !d.atOnce && d.step.next.getsFirstRoute(x, d.together), committed: d.base}
 		op, stored, err = PutResourceOp(d.step.next, x.Resource(), c, d.write)

@@ -41,7 +41,7 @@ func (p *placed) mayPrune(c *Caller, v *registry.View) bool {
 		return !c.Principal.Allows(About(access.VerbDelete, ref)) || needed && !c.Principal.Allows(replaced)
 	}
 	if p.items != nil {
-		return !slices.ContainsFunc(p.items, func(x registry.Item) bool { return hasHome(x.Kind) && denied(x.Ref) })
+		return !slices.ContainsFunc(p.items, func(x registry.Item) bool { return (hasHome(x.Kind) || x.StoresSetMark()) && denied(x.Ref) })
 	}
 	return !slices.ContainsFunc(p.names(), func(name string) bool { return denied(registry.RefTo(p.kind, *p.tenant, *p.namespace, name)) })
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // Entries never leave their region, so a restore loses those that were written after the backup, while peers return the
-// records. Each of these has the mark of its set in its change message. The first run of a set after the region has
-// healed looks for them, and stores their entries again.
+// records. Each of these has the mark of its set. The first run of a set after the region has healed looks for them,
+// and stores their entries again.
 
 // maxAdopted is the number of entries that one transaction stores again.
 const maxAdopted = 250
@@ -64,9 +64,8 @@ func (s *openSet) hasMark(rec *record.Record) bool {
 	if !s.outdated() || rec.ModifyRevision <= s.completeUntil() || !travels(rec.Key.Kind) {
 		return false
 	}
-	_, mark := registry.CutSetMark(rec.Attributes.Writer.Message)
 	self, ok := s.view.RegionAt(state.AliasSelf)
-	return ok && mark == registry.SetMark{Path: s.id.Path, Region: registry.SetRegion(self.ID)}
+	return ok && registry.SetMark{Path: s.id.Path, Region: registry.SetRegion(self.ID)}.IsOn(rec)
 }
 
 // isReturned is hasMark, but excludes the service for which the `to` of a route stands, which belongs to that route.
@@ -78,11 +77,11 @@ func (s *openSet) isReturned(ref registry.Ref, rec *record.Record) (bool, error)
 	return r.GetService().GetMetadata()[registry.RouteMark] != ref.Name, err
 }
 
-// travels reports whether peers have the records of a kind of document, with their change messages.
+// travels reports whether peers have the records of a kind of document, with the marks of their sets.
 func travels(kind record.Kind) bool {
 	row := kind.Row()
-	return kind >= record.FirstDataKind && row.Scope == record.ScopePlaced && row.Class != record.NeverLeaves &&
-		registry.KindOf(kind).Document != nil
+	placed := kind >= record.FirstDataKind && row.Scope == record.ScopePlaced && row.Class != record.NeverLeaves
+	return (placed || kind == record.KindInstance) && registry.KindOf(kind).Document != nil
 }
 
 // returned finds the members that only their marks assign to the set.
@@ -107,7 +106,7 @@ func (s *openSet) returned(ctx context.Context) (all []member, err error) {
 
 // returnedIn is returned for the kind and the namespace of ref.
 func (s *openSet) returnedIn(ctx context.Context, ref registry.Ref) (all []member, err error) {
-	r := record.Range{Shard: record.ShardData, Kind: ref.Kind, Scope: record.ScopePlaced, Limit: pageSize, KeysOnly: true}
+	r := record.Range{Shard: record.ShardData, Kind: ref.Kind, Scope: ref.Kind.Row().Scope, Limit: pageSize, KeysOnly: true}
 	r.Tenant, r.Namespace, _ = s.view.NamespaceIDs(ref.Tenant, ref.Namespace)
 	for more := true; more; {
 		page, _, err := s.region.Range(ctx, r, 0, record.LevelLocal)
