@@ -146,6 +146,23 @@ func TestMoveHome_RefusalResumesTheHome(t *testing.T) {
 	})
 }
 
+// The former home deletes what the new one does not send back, so a copy that was only received is not enough.
+func TestMoveHome_TargetMustServeEveryRecord(t *testing.T) {
+	withMembers(t, func(w *world, a, b, _ *site) {
+		rows := b.store.pin()
+		copied, _, err := state.Get(rows, config("app"), 0)
+		w.ends(err, "")
+		w.ends(rows.Delete(record.AppendVersionKey(nil, copied.Key, copied.ModifyRevision)), "")
+		b.store.Restore(rows)
+		w.ends(a.tryMove(adoption.MoveOrder{To: b.id}, time.Minute), `cannot serve the config "app"`)
+		time.Sleep(15 * time.Second) // virtual
+		w.wantWritable("app", "alpha")
+		if !a.has(a, config("app"), "old") {
+			t.Error("the home has lost the record")
+		}
+	})
+}
+
 func TestRetire_ReportsARefusal(t *testing.T) {
 	withMembers(t, func(w *world, a, b, _ *site) {
 		a.stallsMove(b, 40*time.Second)

@@ -194,6 +194,9 @@ func (d *round) accept(s *space, c *claim, own, home *move.State) (refusal strin
 	if arrived, err := state.ImportedThrough(s.rows, c.by, release.GetIncarnation(), release.GetSequences()); err != nil || !arrived {
 		return "", err
 	}
+	if proved, refusal, err := s.prove(c.by, c.prefix); !proved {
+		return refusal, err
+	}
 	step := proto.CloneOf(release.GetStep())
 	step.Kind, step.Adopted = pb.AdoptionStep_KIND_MOVE, map[uint32]*pb.AdoptedPosition{}
 	err = s.eachPlacing(c.by, func(channel *record.Channel, f *record.FeedState) error {

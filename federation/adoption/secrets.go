@@ -59,12 +59,13 @@ func (a *Adopter) countSecrets(selected func(record.Key, *pb.Secret) bool) ([]*p
 func (t *takeover) listSecrets(ctx context.Context) (err error) {
 	if secrets := t.secrets(); secrets != nil {
 		n, err := secrets.Behind(ctx, t.Region)
-		const text = "%d of the secrets cannot be updated to their newest version in region %s"
+		const text = "%d of the secrets cannot be read at their newest version in region %s"
 		switch {
 		case err != nil:
 			return err
 		case n > 0 && !t.Force && !t.DryRun:
-			return fault.New(fault.Conflict, text, n, t.self()).WithHint("fix the cause that `supercluster secret list` shows and repeat the command, or use --force")
+			return fault.New(fault.Conflict, text, n, t.self()).
+				WithHint("fix what `supercluster secret list` or `doctor` shows and repeat the command, or use --force")
 		case n > 0:
 			t.progress.RequiresForce = !t.Force
 			t.warn(text, n, t.self())

@@ -19,7 +19,7 @@ import (
 const handoverTime = time.Second
 
 // Behind returns the number of secrets from a region whose last change has arrived, but cannot be stored
-// in their copies. It fails as Busy while that may still happen.
+// in their copies or read from them. It fails as Busy while that may still happen.
 func (r *Runner) Behind(ctx context.Context, home [16]byte) (n int, err error) {
 	if err := r.cfg.Store.CatchUp(ctx); err != nil {
 		return 0, err
@@ -42,7 +42,11 @@ func (r *Runner) Behind(ctx context.Context, home [16]byte) (n int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		switch out, err := r.receive(ctx, id); {
+		out, err := r.receive(ctx, id)
+		if err == nil {
+			err = r.readCopy(ctx, id, home)
+		}
+		switch {
 		case transient(err) && !errors.Is(err, errWaiting): // an import from a lost region may never settle
 			return 0, fault.Wrap(fault.Busy, err, "the copies of secrets are being updated")
 		case err != nil || out.problem.reason == reasonUnstored || r.lacksKey(ctx, rec):
@@ -50,6 +54,20 @@ func (r *Runner) Behind(ctx context.Context, home [16]byte) (n int, err error) {
 		}
 	}
 	return n, nil
+}
+
+// readCopy reads each active version of the copy from a home as a client would, if there is such a copy.
+func (r *Runner) readCopy(ctx context.Context, id secretID, home [16]byte) error {
+	view := r.cfg.Views.View()
+	ref, m, _ := find(view, id)
+	if m == nil || m.Message.GetStatus().GetHomeId() != hex.EncodeToString(home[:]) {
+		return nil
+	}
+	err := r.cfg.Store.ReadAll(ctx, view, ref)
+	if fault.Is(err, fault.Conflict) {
+		return errChanged
+	}
+	return err
 }
 
 // Release makes a secret of this region read-only, and tells its regions which of them is the next home.
