@@ -1,15 +1,21 @@
 package record
 
-import "supercluster/internal/base/fault"
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"supercluster/internal/base/fault"
+)
 
 // RestoreGap is the number of revisions that a restore is assumed to have lost at most.
 const RestoreGap = 1_000_000_000
 
 const (
 	// versionGap is RestoreGap for the versions of one secret or transit key.
-	versionGap = 1000
-	// versionEpoch is the start of 2026 in Unix seconds. Versions that count from it fit into the 32 bits that some Vault clients have.
-	versionEpoch = 1767225600
+	versionGap = 1_000_000
+	// versionSpread bounds the random part of their skip. It keeps more than a hundred restores within the 32 bits that some Vault
+	// clients have, which is also why a version cannot be a time that is finer than the writes.
+	versionSpread = 1 << 24
 )
 
 // Restore describes the restore that the history of a store began with. It is zero if there was none.
@@ -49,17 +55,18 @@ func (r Restore) Check(shard uint32, revision uint64) error {
 }
 
 // NextVersion returns the number that follows a version of a secret or a transit key, which was created at a time in Unix seconds.
-// If that precedes the restore, the result is above the numbers that may have been lost. It grows with the time of the restore, so
-// it also passes those that were issued after an earlier restore of the same backup. The first version, which follows 0, skips too,
-// because the restore may have lost a whole secret or key of the same name.
+// If that precedes the restore, the result is above the numbers that may have been lost. Its random part keeps it away from those
+// that were issued after an earlier restore of the same backup. The first version, which follows 0, skips too, because the restore
+// may have lost a whole secret or key of the same name.
 func (r Restore) NextVersion(version uint64, created int64) uint64 {
 	if r.Time == 0 || version > 0 && created >= r.Time {
 		return version + 1
 	}
-	return max(r.clock(), r.AfterGap(version))
+	return version + versionGap + r.Random(versionSpread)
 }
 
-// AfterGap returns the lowest number to which a version may skip. It varies with the time of the restore.
-func (r Restore) AfterGap(version uint64) uint64 { return version + versionGap + r.clock()%versionGap }
-
-func (r Restore) clock() uint64 { return uint64(max(r.Time-versionEpoch, 0)) }
+// Random returns a number below a limit that is the same on all nodes, and unrelated to that of another restore.
+func (r Restore) Random(limit uint64) uint64 {
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, r.Raised))
+	return binary.BigEndian.Uint64(sum[:]) % limit
+}
