@@ -27,7 +27,8 @@ func (s *space) unserved(home uint32, prefix string) (first string, _ error) {
 		}
 		key := record.Key{Shard: record.ShardData, Tenant: s.Space.Tenant, Namespace: s.Space.Namespace, Kind: k.Kind, Name: k.Name}
 		rec, found, err := state.Get(s.rows, key, 0)
-		if failed = err; err == nil && (!found || rec.Origin.Home != s.id(home)) {
+		failed = err
+		if err == nil && (!found || rec.Origin.Home != s.id(home)) {
 			first = fmt.Sprintf("the %s %q", k.Kind.Name(), k.Name)
 		}
 	})

@@ -9,7 +9,9 @@ import (
 
 func TestRestore_NextVersion(t *testing.T) {
 	const day, year2030, writes = 86400, 1893456000, 1000
-	at := func(seconds int64) record.Restore { return record.Restore{Time: seconds, Raised: uint64(seconds) * 1e6} }
+	at := func(seconds int64) record.Restore {
+		return record.Restore{Time: seconds, Raised: uint64(seconds) * 1e6}
+	}
 	first, second := at(year2030), at(year2030+5)
 	for _, version := range []uint64{0, 3} {
 		skipped, again := first.NextVersion(version, year2030-day), second.NextVersion(version, year2030-day)
