@@ -11,6 +11,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/node"
+	"supercluster/region/noderpc"
 	"supercluster/region/roster"
 	"supercluster/region/wire"
 )
@@ -108,6 +109,20 @@ func (c *historyCheck) announce(ctx context.Context) {
 // serveStarted answers announce.
 func (c *historyCheck) serveStarted(ctx context.Context, from string, history []byte) ([]byte, error) {
 	return nil, c.Check(ctx, wire.Meeting{Node: from, Kind: wire.KindNode, KnowsRegion: true, History: history})
+}
+
+// askTerms implements node.Config.Terms.
+func (c *historyCheck) askTerms(ctx context.Context, name string) ([]byte, error) {
+	return c.r.wire.Call(ctx, name, noderpc.Terms, nil)
+}
+
+// tellTerms answers askTerms.
+func (c *historyCheck) tellTerms(context.Context, string, []byte) ([]byte, error) {
+	p := c.r.parts.Load()
+	if p == nil {
+		return nil, errStarting
+	}
+	return p.node.Terms()
 }
 
 // otherHistory rejects a node with another history. If both regions serve, and this one was founded

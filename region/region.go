@@ -162,6 +162,7 @@ func New(cfg Config) (*Region, error) {
 	w.Handle(wire.MethodStarted, r.check.serveStarted)
 	w.Handle(wire.MethodHold, r.hold)
 	w.Handle(wire.MethodLevel, r.tellLevel)
+	w.Handle(noderpc.Terms, r.check.tellTerms)
 	if err := r.measure(cfg.Meter); err != nil {
 		return nil, err
 	}
@@ -281,7 +282,7 @@ func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) 
 		}
 		p.node, err = node.New(node.Config{
 			Node: r.cfg.Node, Dev: r.cfg.Dev, Folder: folder, Transport: r.wire.Transport(), Reachable: r.wire.Reachable,
-			Quiet: r.quiet, Distant: r.cfg.Group != nil, ElectionTimeout: r.cfg.ElectionTimeout,
+			Quiet: r.quiet, Terms: r.check.askTerms, Distant: r.cfg.Group != nil, ElectionTimeout: r.cfg.ElectionTimeout,
 			Machine: p.store, Tuning: r.cfg.Tuning, Log: r.log, Meter: r.cfg.Meter,
 		})
 	}

@@ -132,6 +132,9 @@ func (f guardedFactory) Create(cfg config.NodeHostConfig, batch raftio.MessageHa
 			}
 		}()
 		if c.ChunkId == 0 {
+			if !f.n.admitSnapshot(&c) {
+				return false
+			}
 			f.n.received.Store(0)
 		}
 		f.n.received.Add(uint64(len(c.Data)))

@@ -67,7 +67,8 @@ func (chunkSender) Create(_ config.NodeHostConfig, _ raftio.MessageHandler, take
 
 // Dragonboat panics with the error of the file system when it can not store a chunk.
 func TestGuardedTransport_DiskFillsDuringSnapshot(t *testing.T) {
-	n := &Node{failed: make(chan struct{})}
+	n := &Node{failed: make(chan struct{}), incoming: incoming{durable: &durable{}}}
+	n.incoming.watch(termLog{})
 	guardedFactory{chunkSender{}, n}.Create(config.NodeHostConfig{}, nil, func(pb.Chunk) bool { panic(syscall.ENOSPC) })
 	if !fault.Is(n.failure, fault.Exhausted) {
 		t.Errorf("the node ends with %v", n.failure)

@@ -21,6 +21,7 @@ type incoming struct {
 	// heard is set by each message that only a leader sends.
 	heard     atomic.Bool
 	elections elections
+	terms     terms
 }
 
 // watch starts the checks, with the log of the running replica.
@@ -85,6 +86,10 @@ func (in *incoming) checkEntries(log dragonboat.ReadonlyLogReader, m *pb.Message
 	if own, err := log.Term(index); err != nil || own == 0 || own == theirs {
 		return nil // an entry that was compacted cannot be compared
 	}
+	return in.leaderLacks(index)
+}
+
+func (in *incoming) leaderLacks(index uint64) error {
 	return fault.Wrap(fault.Corrupt, ErrOthersRolledBack, "the leader is missing entry %d, which this node has committed", index).
 		WithHint("keep data directory %s, which contains writes that the other nodes have lost, and see docs/operations/runbook.md, \"Nodes have different histories\"", in.dir)
 }

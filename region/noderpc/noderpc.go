@@ -57,4 +57,6 @@ const (
 	GroupKeys      uint8 = 70 // group: get the keys that encrypt the key ring of a group; refused to its witness
 	GroupAwait     uint8 = 71 // group: wait until the view of a replica has a revision
 	GroupAccess    uint8 = 77 // shared access: apply the group's version of a token, a role or a binding
+	Terms          uint8 = 80 // region: get where the terms of the node's Raft log began, before accepting its snapshot
+	GroupProof     uint8 = 81 // group: have a replica read each record as a client would
 )
