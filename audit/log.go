@@ -22,7 +22,9 @@ type Config struct {
 	// RegionName and Node identify the log.
 	RegionName, Node string
 	// Proposed, which may be nil, lists the writes that this node has committed since a time, for the entries that a crash has lost.
-	Proposed func(since time.Time) ([]Write, error)
+	Proposed Proposed
+	// HostsGroup is set if the node may have a replica of a group, for which it then calls RebuildGroup.
+	HostsGroup bool
 	// Region anchors the head. It is nil for a log that stands alone.
 	Region Region
 

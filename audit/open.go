@@ -76,7 +76,7 @@ func (l *Log) open(anchored *head) (err error) {
 		l.Record(&note)
 	}
 	if slices.ContainsFunc(r.notes, func(e Entry) bool { return e.Method == methodRecovered }) {
-		l.rebuild(&r)
+		l.rebuildAtStart(&r)
 	}
 	if err = l.signer.advance(r.last); diskFull(err) {
 		l.setFailure(err)

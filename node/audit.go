@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 	"os"
-	"time"
 
 	"supercluster/api/adminsocket"
 	"supercluster/api/core"
@@ -27,8 +26,8 @@ func newAudit(e env) (*audit.Log, feature) {
 		Dir: c.AuditDir(), RegionName: c.Region, Node: c.Node, Region: auditRegion{e.region},
 		FileSize: c.Audit.FileSize, FileAge: c.Audit.FileAge, MaxSize: c.Audit.MaxSize, Retention: c.Audit.Retention,
 		Buffer: c.Audit.Buffer, ExportFile: c.Audit.ExportFile, ExportOTLP: c.Audit.ExportOTLP, Getenv: os.Getenv,
-		Proposed: func(since time.Time) ([]audit.Write, error) { return proposedWrites(e.region, e.live.View(), since) },
-		Log:      e.log("audit"), Meter: e.meter("audit"),
+		Proposed: e.proposedWrites, HostsGroup: c.Federation.HostGroup,
+		Log: e.log("audit"), Meter: e.meter("audit"),
 	})
 	if err != nil {
 		return nil, feature{err: err}

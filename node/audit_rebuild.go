@@ -1,25 +1,39 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
 
 	"supercluster/api/keyaudit"
 	"supercluster/audit"
-	"supercluster/region"
 	"supercluster/region/lease"
 	"supercluster/region/record"
 	"supercluster/region/state"
-	"supercluster/registry"
 	"supercluster/registry/access"
 )
 
 // reorderedWithin bounds how much earlier the call of a later revision can have begun.
 const reorderedWithin = 2 * time.Minute
 
-// proposedWrites implements audit.Config.Proposed. The region is ready, so its store has replayed the Raft log.
-func proposedWrites(r *region.Region, v *registry.View, since time.Time) (all []audit.Write, _ error) {
+// newGroupAuditRebuild rebuilds the lost entries of writes to the group, once the replica has caught up. The log may be nil.
+func newGroupAuditRebuild(e env, log *audit.Log) feature {
+	if log == nil {
+		return feature{}
+	}
+	return task("audit rebuild", func(ctx context.Context) error {
+		if err := log.RebuildGroup(ctx, e.proposedWrites); err != nil && ctx.Err() == nil {
+			e.log("audit").Warn("cannot rebuild the audit entries of the group's writes; the next start tries again", "error", err)
+		}
+		<-ctx.Done() // a part that ends would stop the replica
+		return nil
+	})
+}
+
+// proposedWrites implements audit.Proposed. The region or the group is ready, so its store has replayed the Raft log.
+func (e env) proposedWrites(since time.Time) (all []audit.Write, _ error) {
+	r := e.region
 	rows, release, err := r.Pin()
 	if err != nil {
 		return nil, err
@@ -32,7 +46,7 @@ func proposedWrites(r *region.Region, v *registry.View, since time.Time) (all []
 				return true
 			}
 			if !began.Before(since) {
-				all = append(all, describeWrite(v, revision, t)...)
+				all = append(all, e.describeWrite(revision, t)...)
 			}
 			return began.After(since.Add(-reorderedWithin))
 		})
@@ -45,12 +59,12 @@ func proposedWrites(r *region.Region, v *registry.View, since time.Time) (all []
 
 // isOwnActor reports whether an actor is one of the frequent tasks of the region, whose writes have no audit entries.
 func isOwnActor(actor string) bool {
-	return strings.HasPrefix(actor, "health/") || strings.HasPrefix(actor, "node ") ||
-		slices.Contains([]string{"federation", "replication", "system", lease.ExpiryActor}, actor)
+	return strings.HasPrefix(actor, "health/") || strings.HasPrefix(actor, "node ") || strings.HasPrefix(actor, "group ") ||
+		slices.Contains([]string{"federation", "replication", "system", "group", lease.ExpiryActor}, actor)
 }
 
 // describeWrite returns an entry for each verb, kind and namespace of a transaction.
-func describeWrite(v *registry.View, revision uint64, t *record.Transaction) (all []audit.Write) {
+func (e env) describeWrite(revision uint64, t *record.Transaction) (all []audit.Write) {
 	type group struct {
 		event record.EventType
 		place record.Key
@@ -60,15 +74,16 @@ func describeWrite(v *registry.View, revision uint64, t *record.Transaction) (al
 		k := change.Key
 		g := group{change.Type, record.Key{Tenant: k.Tenant, Namespace: k.Namespace, Kind: k.Kind}}
 		if _, known := index[g]; !known {
-			e := audit.Entry{Actor: t.Writer.Actor, Verb: string(access.VerbPut), Kind: k.Kind.Name(), Revision: revision, Reason: t.Writer.Message}
+			entry := audit.Entry{
+				Actor: t.Writer.Actor, Verb: string(access.VerbPut), Kind: k.Kind.Name(), Revision: revision, Reason: t.Writer.Message,
+			}
 			if change.Type == record.EventDelete {
-				e.Verb = string(access.VerbDelete)
+				entry.Verb = string(access.VerbDelete)
 			}
-			if in, ok := v.NamespaceNamed(k.Tenant, k.Namespace); ok {
-				tenant, _ := v.Tenant(in.Tenant)
-				e.Tenant, e.Namespace, e.TenantUID = in.Tenant, in.Namespace, tenant.GetUid()
+			if in, ok := e.live.View().NamespaceNamed(k.Tenant, k.Namespace); ok {
+				entry.Tenant, entry.Namespace, entry.TenantUID = in.Tenant, in.Namespace, e.tenantUID(in.Tenant)
 			}
-			index[g], all = len(all), append(all, audit.Write{Began: time.Unix(0, t.Writer.Time), Entry: e})
+			index[g], all = len(all), append(all, audit.Write{Began: time.Unix(0, t.Writer.Time), Entry: entry})
 		}
 		if k.Kind == record.KindKV {
 			k.Name = keyaudit.Name(&access.Request{Kind: k.Kind, Name: k.Name})

@@ -40,6 +40,7 @@ func groupServices(host env, checker *health.Runner, auditLog *audit.Log, api *p
 		e := env{process: host.process, region: b.Store, live: b.Views, host: &host}
 		keys := encryption{b.Ring, b.Secrets, b.Ring.Envelope()}
 		features := []feature{
+			newGroupAuditRebuild(e, auditLog),
 			newSecretExpiry(e, keys.store),
 			newSecretRotation(e, keys, nil, checker, auditLog),
 			newACME(e, keys.envelope, checker, b.Serves),
