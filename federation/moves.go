@@ -2,10 +2,12 @@ package federation
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"supercluster/federation/adoption"
 	"supercluster/federation/link"
+	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
 )
 
@@ -34,10 +36,15 @@ func (f *Federation) TenantOperator(region [16]byte, principal string, tenant ui
 	return f.cfg.Operator != nil && f.cfg.Operator(&ForwardedCall{Origin: region, RuleName: f.peers.RuleName(region), Principal: principal, Tenant: tenant})
 }
 
-// rejects reports whether a peer refuses the link, as it does after it has removed this region.
+// rejects reports whether a peer refuses the link, as it does after it has removed this region. A group follows its members by
+// itself, so the refusal of a region counts for it too. Its link may lead to this region's own replica, which the others have cut off.
 func (f *Federation) rejects(region [16]byte) bool {
-	s, _ := f.uplinks.Status(region)
-	return s.State == link.Refused && link.DeniedByPeer(s.Err)
+	refuses := func(id [16]byte) bool {
+		s, _ := f.uplinks.Status(id)
+		return s.State == link.Refused && link.DeniedByPeer(s.Err)
+	}
+	peers, _ := f.peers.List()
+	return refuses(region) || f.peers.IsGroup(region) && slices.ContainsFunc(peers, func(p *peering.Peer) bool { return refuses(p.ID) })
 }
 
 // Route returns where the writes of a name go while its home moves, and a channel that is closed when
