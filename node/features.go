@@ -88,6 +88,6 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	}
 	return features, &devmode.Node{
 		Name: p.config.Region, Telemetry: p.telemetry, Identity: p.identity, Region: e.region, Live: e.live, Federation: peers,
-		Secrets: secrets.Parts{Ring: keys.ring, Store: keys.store, Replicas: replicas}, MeshCA: authority,
+		Secrets: secrets.Parts{Ring: keys.ring, Store: keys.store, Replicas: replicas}, MeshCA: authority, Group: host.Store,
 	}, nil
 }

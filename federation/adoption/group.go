@@ -79,9 +79,9 @@ func (a *Adopter) groupOf(in Space, name string) (group *peering.Peer, held bool
 	return group, held, cmp.Or(err, failed)
 }
 
-// LeftGroup returns the time of the last move of a namespace out of a group, or 0. It uses the placements of all regions, because
-// that of this one does not change if it has missed both a move and the move back.
-func (a *Adopter) LeftGroup(in Space) (at int64, err error) {
+// LeftGroup returns the time of the last move of a namespace out of a group, or 0, and the region to which it led. It uses the placements
+// of all regions, because that of this one does not change if it has missed both a move and the move back.
+func (a *Adopter) LeftGroup(in Space) (at int64, to [16]byte, err error) {
 	var all []claim
 	err = a.cfg.Here.Read(func(r state.Reader) error {
 		s, err := readSpace(r, in)
@@ -92,12 +92,12 @@ func (a *Adopter) LeftGroup(in Space) (at int64, err error) {
 	})
 	for _, c := range all {
 		for _, step := range c.stored.GetSteps() {
-			if c.prefix == "" && a.cfg.Peers.IsGroup(regionID(step.GetFrom())) {
-				at = max(at, step.GetTime())
+			if c.prefix == "" && a.cfg.Peers.IsGroup(regionID(step.GetFrom())) && step.GetTime() > at {
+				at, to = step.GetTime(), regionID(step.GetHome())
 			}
 		}
 	}
-	return at, err
+	return at, to, err
 }
 
 // checkMover fails for a move to or from a group that the group has not asked for.

@@ -120,6 +120,7 @@ func TestSurvival_KilledWhileDataMoves(t *testing.T) {
 			dc1.has(b)
 			dc1.shows(fmt.Sprintf("secret get merged%d --field v", n), "of-dc2")
 		}
+		all[1].succeeds("namespace release default --yes")
 	}
 	check(dc1)
 }

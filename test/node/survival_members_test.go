@@ -16,6 +16,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/wait"
+	"supercluster/region/record"
+	"supercluster/region/state"
 )
 
 const changeMembers = "namespace federate default --survive region "
@@ -164,7 +166,8 @@ func TestSurvival_ChangesMembersUnderLoad(t *testing.T) {
 	dc1.awaitMembers("dc1 dc2 dc4*")
 	dc3.awaitLeft()
 
-	dc2.checkInput("{kind: namespace, name: default, survive: region, regions: [dc1, dc2, dc3], witness: dc4}", "apply -f -", true, "survives")
+	dc2.checkInput("{kind: namespace, name: default, survive: region, regions: [dc1, dc2, dc3], witness: dc4}",
+		"apply -f - --allow-member-change", true, "survives")
 	dc3.awaitMembers("dc1 dc2 dc3 dc4*")
 	dc3.checkInput("", changeMembers+"--regions dc2,dc3,dc4 --witness dc1 --home dc3", true, "dc3 leads")
 	dc4.awaitMembers("dc1* dc2 dc3 dc4")
@@ -248,4 +251,37 @@ func TestSurvival_RestoreKeepsLaterMembers(t *testing.T) {
 	dc4.succeeds("config put c 1")
 	dc1.awaitMembers("dc1 dc3* dc4")
 	all[1].awaitLeft()
+}
+
+// A secret whose version is missing keeps a former member from deleting its replica, but not from losing its vote.
+func TestSurvival_FormerMemberWaitsForTheProof(t *testing.T) {
+	_, all := startGroupRegions(t, 4)
+	dc1, dc2 := all[0], all[1]
+	dc1.succeeds(enableSurvival)
+	dc1.succeeds("secret put db password=one")
+	dc1.succeeds("secret put db password=two")
+	group := importOK(dc1.Running().Group())
+	rows, release, err := group.Pin()
+	importOK(0, err)
+	lose := &record.Txn{Shard: record.ShardData}
+	for _, commit := range importOK(state.Commits(rows, record.ShardData, group.Freshness().Positions.Data-2, 0)) {
+		for _, e := range commit.Events {
+			if k := e.Record.Key; k.Kind == record.KindSecretValue {
+				k.Name = fmt.Sprintf("db\x00%016x", 1)
+				lose.Then = []record.TxnOp{{Type: record.TxnDelete, Key: k}}
+			}
+		}
+	}
+	release()
+	importOK(group.Propose(t.Context(), record.Op{Type: record.OpTxn, Txn: lose}))
+
+	dc1.shows(changeMembers+"--regions dc1,dc4 --witness dc3 --wait 2s", `secret "db" in default/default cannot be read`)
+	dc1.shows("federation status", "has not proved that it can read all records")
+	if kept, _ := filepath.Glob(filepath.Join(dc2.Config.DataDir, "group", "*", "replica-*")); len(kept) == 0 {
+		t.Fatal("dc2 has deleted its replica")
+	}
+	dc1.succeeds("secret destroy db --version 1 --yes")
+	dc1.awaitMembers("dc1 dc3* dc4")
+	dc2.awaitLeft()
+	all[3].shows("secret get db --field password", "two")
 }

@@ -74,9 +74,15 @@ func TestSurvival_UpgradeMakesAReturnedSecretReadable(t *testing.T) {
 	}
 	old.Stop()
 
-	dc1 := meshRegion{testdev.StartFederation(t, 3, map[string][]string{"data-dir": {dir}}).All[0], t}
+	// The regions have other ports now, so the group never answers. The new home does not need it, and the others have a way out.
+	all := testdev.StartFederation(t, 3, map[string][]string{"data-dir": {dir}}).All
+	dc1, dc2 := meshRegion{all[0], t}, meshRegion{all[1], t}
 	dc1.readsBothVersions()
 	dc1.succeeds("secret put db password=three")
+	remove := "region peer remove " + dc2.groupStatus().GetName()
+	dc2.shows("kv get k0 --timeout 5s", remove)
+	dc2.succeeds(remove + " --yes")
+	dc2.succeeds("kv put own value")
 }
 
 // A secret whose version is missing stays in its region, and doctor names it.

@@ -41,8 +41,7 @@ func (c *Copy) Prove(ctx context.Context) error {
 		if c.Adapt != nil && !c.Adapt(x) {
 			continue
 		}
-		t := c.From.view.Policy().TokenAt(rec.Key)
-		if x.Kind == record.KindToken && (t == nil || !c.From.view.Policy().Supported(t)) { // no client can use it
+		if c.From.isUselessToken(rec) {
 			continue
 		}
 		if err := to.prove(ctx, x.ID, x); err != nil {
@@ -50,6 +49,35 @@ func (c *Copy) Prove(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isUselessToken reports whether a record is a token that no client can use.
+func (s *Space) isUselessToken(rec *record.Record) bool {
+	if rec.Key.Kind != record.KindToken {
+		return false
+	}
+	t := s.view.Policy().TokenAt(rec.Key)
+	return t == nil || !s.view.Policy().Supported(t)
+}
+
+// Prove fails unless the store serves every record that it has. It is the proof of a replica, which has its records from the Raft log.
+func (s Store) Prove(ctx context.Context) error {
+	if err := s.Secrets.CatchUp(ctx); err != nil {
+		return err
+	}
+	all, err := s.unreadable(ctx, All, func(space *Space, rec *record.Record) error {
+		if space.isUselessToken(rec) {
+			return nil
+		}
+		if err := space.compare(ctx, rec, nil); err != nil {
+			return err
+		}
+		return space.read(ctx, rec)
+	})
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	return fault.New(fault.Corrupt, "%s", rbac.RedactAll(all[0]))
 }
 
 // prove fails unless the receiver now serves the items of a call.
@@ -182,11 +210,20 @@ func (s *Space) hasChanged(ctx context.Context, rec *record.Record) bool {
 }
 
 // Unreadable reads the secrets and the transit keys that the store serves, and describes the first ones that a client cannot read.
-func (s Store) Unreadable(ctx context.Context) (all []string, _ error) {
+func (s Store) Unreadable(ctx context.Context) ([]string, error) {
+	kinds := func(kind record.Kind) bool { return kind == record.KindSecret || kind == record.KindVaultEngine }
+	return s.unreadable(ctx, kinds, func(space *Space, rec *record.Record) error { return space.read(ctx, rec) })
+}
+
+// recordCheck fails if a space cannot serve a record.
+type recordCheck func(*Space, *record.Record) error
+
+// unreadable describes the first records of some kinds that fail a check, unless a client has changed them meanwhile.
+func (s Store) unreadable(ctx context.Context, kinds func(record.Kind) bool, check recordCheck) (all []string, _ error) {
 	v := s.View()
 	for tenant := range v.Tenants() {
 		for ns := range v.Namespaces(tenant.GetName()) {
-			some, err := s.unreadableIn(ctx, registry.NamespaceOf(tenant.GetName(), ns.GetName()))
+			some, err := s.unreadableIn(ctx, registry.NamespaceOf(tenant.GetName(), ns.GetName()), kinds, check)
 			if all = append(all, some...); len(all) >= maxUnreadable {
 				return slices.Clip(all[:maxUnreadable]), nil
 			}
@@ -198,7 +235,9 @@ func (s Store) Unreadable(ctx context.Context) (all []string, _ error) {
 	return all, nil
 }
 
-func (s Store) unreadableIn(ctx context.Context, in registry.NamespaceKey) (all []string, _ error) {
+func (s Store) unreadableIn(
+	ctx context.Context, in registry.NamespaceKey, kinds func(record.Kind) bool, check recordCheck,
+) (all []string, _ error) {
 	space, err := s.Open(in)
 	if err != nil {
 		return nil, err
@@ -207,11 +246,11 @@ func (s Store) unreadableIn(ctx context.Context, in registry.NamespaceKey) (all 
 	if space.Hold != 0 { // another store serves it
 		return nil, nil
 	}
-	for rec, err := range space.records(func(kind record.Kind) bool { return kind == record.KindSecret || kind == record.KindVaultEngine }) {
+	for rec, err := range space.records(kinds) {
 		if err != nil {
 			return all, err
 		}
-		failure := space.read(ctx, rec)
+		failure := check(space, rec)
 		if ctx.Err() != nil || len(all) == maxUnreadable {
 			return all, ctx.Err()
 		}

@@ -51,6 +51,8 @@ type Node struct {
 	Federation *federation.Federation
 	Secrets    secrets.Parts
 	MeshCA     *meshca.Authority
+	// Group returns the store of the group. It requires federation.
+	Group func() (*region.Region, error)
 }
 
 // Place makes a region the home of the names in the namespace `default` that begin with a prefix, in this region.

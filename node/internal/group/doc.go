@@ -18,7 +18,8 @@
 //	I5 only a restore begins another history; a replica talks to none of another history, and stops when it learns of a later one
 //	I6 a store deletes the data of a namespace only after the setting says that the other one has proved that it serves it
 //	I7 the witness never gets a root key, and a root key is used only after two members have stored it
-//	I8 the group's document has its members; the replicas of a leaving region are removed only after each member has a voter
+//	I8 the group's document has its members; the replicas of a leaving region are removed only after each member has a voter,
+//	   and their files are deleted only after the full members have proved that they serve each record
 //	I9 a region that does not get the data of a namespace back from the group rejects it until an operator releases it
 //
 // The methods of Host are safe for concurrent use.

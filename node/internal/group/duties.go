@@ -327,7 +327,7 @@ func (c *change) giveBack(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := c.checkProved(data); err != nil {
+		if err := c.checkProved(data, c.host.name(c.Home)); err != nil {
 			return err
 		}
 		c.Stored, c.Returned, c.Return, c.Source, c.Step = false, true, c.ID, c.Home, ""

@@ -258,6 +258,9 @@ func (h *Host) ServerFor(ns registry.NamespaceKey) (*server.Server, error) {
 	if to := h.cfg.Views.View().MovedTo(ns); to != "" {
 		return nil, h.refuseMoved(ns, to)
 	}
+	if err := h.checkSettled(ns); err != nil {
+		return nil, err
+	}
 	r, err := h.serving()
 	if fault.Is(err, fault.NotHome) {
 		return nil, h.refuseOutside()

@@ -158,6 +158,11 @@ func changing(g *pb.Group) bool { return len(g.GetJoining())+len(g.GetLeaving())
 
 // pending says what a change of the members is waiting for. It is empty if there is none, or if the leader can end it.
 func (r *replica) pending(g *pb.Group) string {
+	return cmp.Or(r.pendingReplicas(g), r.pendingProof(g))
+}
+
+// pendingReplicas is pending for the replicas that join and leave.
+func (r *replica) pendingReplicas(g *pb.Group) string {
 	if !changing(g) {
 		return ""
 	}

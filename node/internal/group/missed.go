@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
+	"time"
 
 	"supercluster/federation/adoption"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
@@ -56,37 +59,62 @@ func (h *Host) settle(ctx context.Context, at record.Hold, groups report) error 
 	return err
 }
 
-// sighting is a result of hasLeftUnseen at a system revision.
+// sighting is what a region knows at a system revision about the last move of a namespace out of a group.
 type sighting struct {
 	revision uint64
-	unseen   bool
+	// unseen is set if the region has not asked about that move, or if the store cannot be read. here is set if it led to this region.
+	unseen, here bool
 }
 
-// hasLeftUnseen reports whether a namespace has left a group since the region last asked about it. It is true if the store cannot be
-// read.
-func (h *Host) hasLeftUnseen(tenant, namespace uint32) bool {
+func (h *Host) sight(tenant, namespace uint32) sighting {
 	if !h.cfg.Views.View().PeersWithGroup() {
-		return false
+		return sighting{}
 	}
 	at, revision := record.Hold{Tenant: tenant, Namespace: namespace}, h.cfg.Region.Freshness().Positions.System
 	if known, ok := h.sightings.Load(at); ok && known.(sighting).revision == revision {
-		return known.(sighting).unseen
+		return known.(sighting)
 	}
-	left, err := h.cfg.Federation.Adopter().LeftGroup(adoption.Space{Tenant: tenant, Namespace: namespace})
+	left, to, err := h.cfg.Federation.Adopter().LeftGroup(adoption.Space{Tenant: tenant, Namespace: namespace})
 	if err != nil {
-		return true
+		return sighting{unseen: true}
 	}
 	s, err := h.settlementOf(at)
 	if err != nil {
-		return true
+		return sighting{unseen: true}
 	}
-	h.sightings.Store(at, sighting{revision, left > s.Left})
-	return left > s.Left
+	now := sighting{revision: revision, unseen: left > s.Left, here: to == idOf(h.self)}
+	h.sightings.Store(at, now)
+	return now
 }
 
-// MayBeOutdated reports whether the region must ask the groups before it uses its own data of a namespace.
+// MayBeOutdated reports whether the region must ask the groups before it uses its own data of a namespace. The region that has got the
+// data back does not depend on their answer.
 func (h *Host) MayBeOutdated(tenant, namespace uint32) bool {
-	return h.hasLeftUnseen(tenant, namespace) && h.cfg.Region.Status().FeatureLevel >= record.LevelSafeDefaults
+	s := h.sight(tenant, namespace)
+	return s.unseen && !s.here && h.cfg.Region.Status().FeatureLevel >= record.LevelSafeDefaults
+}
+
+// checkSettled fails while the region waits for the groups to say where the data of a namespace is.
+func (h *Host) checkSettled(ns registry.NamespaceKey) error {
+	view := h.cfg.Views.View()
+	tenant, namespace, exists := view.NamespaceIDs(ns.Tenant, ns.Namespace)
+	if !exists || view.Hold(ns) != 0 || !h.MayBeOutdated(tenant, namespace) {
+		return nil
+	}
+	if _, inGroup := h.holdIn(ns, 0); inGroup {
+		return nil
+	}
+	var groups []string
+	peers, _ := h.cfg.Federation.Homes().List()
+	for _, p := range peers {
+		if p.Doc.GetGroup() != nil && h.cfg.Federation.SharedWith(p.ID, tenant) {
+			groups = append(groups, p.Doc.GetName())
+		}
+	}
+	return fault.Wrap(fault.Unavailable, record.ErrHeld, "namespace %q has left its group, and region %s is asking the group whether its "+
+		"own data is outdated", ns.Namespace, h.name(h.self)).WithRetryAfter(200*time.Millisecond).
+		WithHint("start a majority of the group's voters; if they are lost for good, run `supercluster region peer remove %s` here",
+			strings.Join(groups, "` or `"))
 }
 
 // followReturns asks the groups about each namespace that has left one while the region had no hold. It runs on the leader of the region.
@@ -97,7 +125,7 @@ func (h *Host) followReturns(ctx context.Context) (err error) {
 	}
 	for tenant := range view.Tenants() {
 		for ns := range view.Namespaces(tenant.GetName()) {
-			if view.Hold(registry.NamespaceOf(tenant.GetName(), ns.GetName())) == 0 && h.hasLeftUnseen(tenant.GetId(), ns.GetId()) {
+			if view.Hold(registry.NamespaceOf(tenant.GetName(), ns.GetName())) == 0 && h.sight(tenant.GetId(), ns.GetId()).unseen {
 				err = errors.Join(err, h.followReturn(ctx, record.Hold{Tenant: tenant.GetId(), Namespace: ns.GetId(), Epoch: unreviewedHold}))
 			}
 		}

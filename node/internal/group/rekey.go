@@ -33,14 +33,19 @@ func (r *replica) beginsRotation(all *roots) bool {
 	if !asked && !slices.ContainsFunc(all.Known, left) || all.IDs[0] != all.Current && all.Current != "" {
 		return false // or the ring still needs the key before the current one
 	}
+	removed := func(zone string) bool { return left(zone) && r.federation.Homes().Find(idOf(zone)) == nil }
+	if !asked && !slices.ContainsFunc(all.Known, removed) && r.pendingProof(r.members()) != "" {
+		return false // a former member that is still trusted can decrypt until the others have proved that they can
+	}
 	all.Known = slices.DeleteFunc(all.Known, left)
 	return true
 }
 
-// rotateKeys carries out the rotations. It runs on the leader of the group.
+// rotateKeys carries out the rotations, and the proofs that precede them. It runs on the leader of the group.
 func (r *replica) rotateKeys(ctx context.Context) {
+	proofs := prover{replica: r}
 	for lifecycle.Sleep(ctx, reviewEvery) {
-		if err := r.rotateOnce(ctx); err != nil && ctx.Err() == nil {
+		if err := errors.Join(proofs.step(ctx), r.rotateOnce(ctx)); err != nil && ctx.Err() == nil {
 			r.host.cfg.Log.Debug("cannot rotate the keys of the group; retrying", "error", err)
 		}
 	}

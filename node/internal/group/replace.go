@@ -242,7 +242,7 @@ func (c *command) awaitAll(ctx context.Context) error {
 		return err
 	case !sameMembers(g, members, witness):
 		return fault.New(fault.Conflict, "another command has changed the members of the group to %s", c.names(g.GetMembers()))
-	case changing(g):
+	case changing(g) || r.pending(g) != "":
 		return waiting("%s", r.progress(ctx, g))
 	case c.groupDocument(idOf(r.doc.GetId())).GetGroup().GetVersion() < g.GetVersion() && !r.fenced():
 		return waiting("region %s is importing the members of the group", c.name(c.self))

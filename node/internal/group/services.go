@@ -56,6 +56,7 @@ func (r *replica) addServices() (err error) {
 	r.store.Handle(noderpc.KeyRing, r.ring.Handle)
 	r.store.Handle(noderpc.GroupKeys, r.handleKeys)
 	r.store.Handle(noderpc.GroupAwait, r.handleAwait)
+	r.store.Handle(noderpc.GroupProof, r.handleProof)
 	r.services, err = h.cfg.Services(Base{
 		Store: r.store, Views: r.views, Ring: r.ring, Secrets: r.data.Secrets, Serves: r.serves, Server: r.api.Load,
 		HoldsKeys: func() bool { return registry.HoldsKeys(r.members(), h.self) },

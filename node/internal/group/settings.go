@@ -86,6 +86,7 @@ type settings struct {
 	// raised is the value of the setting raisedName.
 	raised int64
 	kept   keptSet
+	proof  memberProof
 }
 
 // of returns the setting of a namespace. s may be nil.
@@ -161,6 +162,10 @@ func (s *settings) read(rows state.Reader) error {
 		s.namespaces[registry.NamespaceOf(tenant, namespace)] = one
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	err = eachSetting(rows, proofName, func(_ string, rec *record.Record) error { return json.Unmarshal(rec.Value, &s.proof) })
 	if err != nil {
 		return err
 	}

@@ -99,7 +99,7 @@ func (h *Host) askGroups(ctx context.Context, hold record.Hold) (all report, _ e
 	if !ok || err != nil || !home.Known || h.groupDocument(home.Region) != nil {
 		return report{Needed: true}, err
 	}
-	if all.left, err = f.Adopter().LeftGroup(adoption.Space{Tenant: hold.Tenant, Namespace: hold.Namespace}); err != nil {
+	if all.left, _, err = f.Adopter().LeftGroup(adoption.Space{Tenant: hold.Tenant, Namespace: hold.Namespace}); err != nil {
 		return report{Needed: true}, err
 	}
 	peers, _ := f.Homes().List()

@@ -171,7 +171,7 @@ func (j *job) merge(ctx context.Context, n namespace, write bool) error {
 		err = j.checkRoom(n, result.Room)
 	}
 	if err == nil && result.Unproved {
-		err = j.checkUnproved()
+		err = j.checkUnproved(j.cfg.Federation.Homes().Name(j.Region))
 	}
 	return j.explain(n, &result, err)
 }
