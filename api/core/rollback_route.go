@@ -13,7 +13,7 @@ import (
 )
 
 // Restorable is Listed for a rollback. It rejects a version of a route that had `to`, if its backends have been deleted since.
-// They are records of their own, which the version does not contain.
+// They are records of their own, which the version does not contain. The CLI restores them first.
 func (e *Records) Restorable(ctx context.Context, key registry.Ref, revision uint64) (registry.Version, error) {
 	old, err := e.Listed(ctx, key, revision)
 	if err != nil || key.Kind != record.KindRoute {
@@ -22,8 +22,9 @@ func (e *Records) Restorable(ctx context.Context, key registry.Ref, revision uin
 	if lost, err := e.lostBackends(ctx, key, old.Value); err != nil || !lost {
 		return old, err
 	}
-	return old, fault.New(fault.Conflict, "revision %d of route %q had `to`, and a rollback cannot restore its deleted backends",
-		revision, key.Name).WithHint("run `supercluster apply -f FILE` with a document of the route that has `to`")
+	return old, fault.New(fault.Conflict, "revision %d of route %q had `to`, and this call cannot restore its deleted backends",
+		revision, key.Name).WithHint("`supercluster rollback` restores those that the CLI has noted; " +
+		"otherwise, run `supercluster apply -f FILE` with a document of the route that has `to`")
 }
 
 // lostBackends reports whether a version would point a route back at a service that was created for it and has no instances.

@@ -170,9 +170,15 @@ func resourceRollbackCommand(a *cli.App, previewer Previewer) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r, err := c.Resources.RollbackResource(ctx, &pb.RollbackResourceRequest{
+			req := &pb.RollbackResourceRequest{
 				Kind: args[0], Tenant: c.Tenant, Namespace: c.Namespace, Name: args[1], ToRevision: to, ExpectRevision: *expect, Options: options, Force: *force,
-			})
+			}
+			if cli.KindName(args[0]) == "route" {
+				if err := (&applyRun{a: a, c: c, message: *message}).restoreBackends(ctx, req); err != nil {
+					return addHint(err, "the backends of the route must be restored first, so it was not rolled back")
+				}
+			}
+			r, err := c.Resources.RollbackResource(ctx, req)
 			if err != nil {
 				return err
 			}

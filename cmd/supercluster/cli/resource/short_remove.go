@@ -136,6 +136,9 @@ func (m *removal) run(ctx context.Context) error {
 	deadline := time.Now().Add(firstResults)
 	for _, service := range pending {
 		stored, err := m.current(ctx, service, deadline)
+		if err == nil {
+			err = m.noteBackends(ctx, stored)
+		}
 		if err != nil {
 			return addHint(err, "the former backends of route "+service.Name+" were not removed")
 		}
