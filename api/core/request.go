@@ -67,10 +67,11 @@ func (w *Writes) submit(ctx context.Context, op record.Op) (record.Result, error
 		return res, err
 	}
 	// The key may have been rotated since the first attempt.
-	first, checkErr := w.firstHash(&op)
+	known, checkErr := w.firstRequest(&op)
 	if checkErr != nil {
 		return record.Result{}, checkErr
 	}
+	first := known.Hash
 	if first.Content != op.RequestHash.Content || first.Key == op.RequestHash.Key {
 		return res, err
 	}
@@ -84,21 +85,21 @@ func (w *Writes) submit(ctx context.Context, op record.Op) (record.Result, error
 	return w.cfg.Region.Propose(ctx, op)
 }
 
-// firstHash returns the hash that is stored with the request ID of an operation.
-func (w *Writes) firstHash(op *record.Op) (record.RequestHash, error) {
+// firstRequest returns what is stored with the request ID of an operation.
+func (w *Writes) firstRequest(op *record.Op) (record.Request, error) {
 	region, ok := w.cfg.Region.(interface {
 		Pin() (state.Reader, func(), error)
 	})
 	if !ok {
-		return record.RequestHash{}, nil
+		return record.Request{}, nil
 	}
 	rows, release, err := region.Pin()
 	if err != nil {
-		return record.RequestHash{}, err
+		return record.Request{}, err
 	}
 	defer release()
 	first, _, err := state.ReadRequest(rows, op.Tenant, op.RequestID)
-	return first.Hash, err
+	return first, err
 }
 
 // keyOf returns the key of a hash, or nil if it has none.

@@ -169,7 +169,10 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 			return Written{}, err
 		}
 	}
-	with := withinTenant(ref, w.Of(ctx, c, o))
+	with, remember, err := w.withinTenant(ctx, c, ref, o)
+	if err != nil {
+		return Written{}, err
+	}
 	out := Written{Writer: with.Writer}
 	build := func(v *registry.View) (op record.Op, err error) {
 		op, out.Message, err = registry.PutResourceOp(v, in, cond, with)
@@ -186,7 +189,6 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 		out.Op, out.Result, err = w.replace(ctx, c, verb, ref, build)
 		return out.Result, err
 	}
-	var err error
 	if followsStored(item) && cond.ExpectRevision == 0 && !cond.CreateOnly {
 		_, err = w.outlastValues(ctx, write)
 	} else {
@@ -203,7 +205,7 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 	if err == nil && registry.Viewed(ref.Kind) {
 		w.Settle(ctx, out.Op, out.Result)
 	}
-	return out, err
+	return out, remember(err)
 }
 
 // Config is Resource for a config entry, which needs no review, rollout or view. It is the most frequent write.
@@ -230,14 +232,24 @@ func (w *Writes) PrepareConfig(
 	return out, err
 }
 
-// withinTenant makes the request ID of a role or a binding specific to its tenant. The store keeps
-// these IDs for the whole region, so one tenant's write would pass for a retry of another's.
-func withinTenant(ref registry.Ref, w registry.Write) registry.Write {
-	if w.RequestID != "" && rbac.Holds(record.Key{Kind: ref.Kind}) {
-		sum := sha256.Sum256([]byte(ref.Tenant + "/" + w.RequestID))
-		w.RequestID = hex.EncodeToString(sum[:16])
+// withinTenant is Of, and makes the request ID of a role or a binding specific to its tenant. The store keeps these IDs for the
+// whole region, so one tenant's write would pass for a retry of another's. The result of the write must pass through remember.
+func (w *Writes) withinTenant(
+	ctx context.Context, c *Caller, ref registry.Ref, o *pb.WriteOptions,
+) (with registry.Write, remember func(error) error, err error) {
+	with = w.Of(ctx, c, o)
+	if with.RequestID == "" || !rbac.Holds(record.Key{Kind: ref.Kind}) {
+		return with, func(err error) error { return err }, nil
 	}
-	return w
+	sum := sha256.Sum256([]byte(ref.Tenant + "/" + with.RequestID))
+	with.RequestID = hex.EncodeToString(sum[:16])
+	_, err = w.Recall(ctx, ref.Tenant, o) // the store recognizes a duplicate
+	return with, func(err error) error {
+		if err == nil {
+			w.Remember(ctx, ref.Tenant, o)
+		}
+		return err
+	}, err
 }
 
 // putVerb returns the verb that a put requires. `put` includes `create`.
@@ -264,7 +276,10 @@ func (w *Writes) Delete(ctx context.Context, c *Caller, ref registry.Ref, expect
 	if err := mayWrite(c, access.VerbDelete, ref, nil); err != nil {
 		return record.Result{}, err
 	}
-	with := withinTenant(ref, w.Of(ctx, c, o))
+	with, remember, err := w.withinTenant(ctx, c, ref, o)
+	if err != nil {
+		return record.Result{}, err
+	}
 	build := func(v *registry.View) (record.Op, error) { return registry.DeleteResourceOp(v, ref, expect, with) }
 	op, res, err := w.replace(ctx, c, access.VerbDelete, ref, build)
 	if registry.IsTrafficKind(ref.Kind) && (fault.Is(err, fault.Conflict) || fault.Is(err, fault.Exists)) { // the rollout may have changed
@@ -276,5 +291,5 @@ func (w *Writes) Delete(ctx context.Context, c *Caller, ref registry.Ref, expect
 	if err == nil && registry.Viewed(ref.Kind) {
 		w.Settle(ctx, op, res)
 	}
-	return res, err
+	return res, remember(err)
 }

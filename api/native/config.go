@@ -48,6 +48,8 @@ func (s configService) respondToPut(ctx context.Context, done *core.Written, war
 	resp := &pb.PutConfigResponse{Config: done.Message.(*pb.Config)}
 	if !done.Result.Duplicate {
 		resp.Warnings = warnings
+	} else if err := s.checkDuplicate(ctx, done); err != nil {
+		return nil, err
 	}
 	if core.CallFrom(ctx).OmitConfig {
 		resp.Header = core.WriteHeader(done.Result)

@@ -45,7 +45,15 @@ func (r rbacService) CreateToken(ctx context.Context, req *pb.CreateTokenRequest
 		return nil, err
 	}
 	spec := core.TokenSpec{Tenant: req.GetTenant(), Name: req.GetName(), TTL: ttl, Description: req.GetDescription(), Regions: req.GetRegions()}
-	return r.api.core.Grants.Issue(ctx, c, spec, req.GetOptions())
+	// A repetition replaces the token, because the secret of the first attempt cannot be shown again.
+	if _, err := r.api.core.Writes.Recall(ctx, req.GetTenant(), req.GetOptions()); err != nil {
+		return nil, err
+	}
+	resp, err := r.api.core.Grants.Issue(ctx, c, spec, req.GetOptions())
+	if err == nil {
+		r.api.core.Writes.Remember(ctx, req.GetTenant(), req.GetOptions())
+	}
+	return resp, err
 }
 
 func (r rbacService) ListTokens(ctx context.Context, req *pb.ListTokensRequest) (*pb.ListTokensResponse, error) {
@@ -101,6 +109,20 @@ func (r rbacService) ListTokens(ctx context.Context, req *pb.ListTokensRequest) 
 }
 
 func (r rbacService) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest) (*pb.RevokeTokenResponse, error) {
+	// The full decision depends on the token that the name refers to, which a first attempt has removed.
+	if core.CallFrom(ctx).Principal.Allows(onToken(access.VerbDelete, req.GetTenant(), "").ForAnyName()) {
+		if done, err := r.api.core.Writes.Recall(ctx, req.GetTenant(), req.GetOptions()); done != nil || err != nil {
+			return &pb.RevokeTokenResponse{Header: done}, err
+		}
+	}
+	resp, err := r.revoke(ctx, req)
+	if err == nil && resp.GetHeader().GetWarning() == "" { // a repetition must not pass for a revocation that is valid everywhere
+		r.api.core.Writes.Remember(ctx, req.GetTenant(), req.GetOptions())
+	}
+	return resp, err
+}
+
+func (r rbacService) revoke(ctx context.Context, req *pb.RevokeTokenRequest) (*pb.RevokeTokenResponse, error) {
 	c, name := core.CallFrom(ctx).Caller, req.GetName()
 	if rbac.Redact(name) != name {
 		return nil, fault.Field("name", "must be the name or the accessor of a token, not its secret").

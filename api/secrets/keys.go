@@ -5,6 +5,8 @@ import (
 	"context"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -72,6 +74,44 @@ func (s *KeyService) Rekey(ctx context.Context, req *pb.RekeyRequest) (*pb.Rekey
 	if err := valid.Text("options.message", writer.Message, registry.MaxDescription); err != nil {
 		return nil, err
 	}
+	if req.GetTarget() != 0 { // such a step can be repeated
+		return s.step(ctx, req, tenant, writer)
+	}
+	scope := cmp.Or(tenant, access.AllTenants)
+	done, err := s.Core.Writes.Recall(ctx, scope, req.GetOptions())
+	if err != nil {
+		return nil, err
+	}
+	if done != nil { // continue the newest rotation, or confirm that it has finished
+		if req, err = s.withTarget(ctx, req, tenant); err != nil {
+			return nil, err
+		}
+	}
+	resp, err := s.step(ctx, req, tenant, writer)
+	if err == nil {
+		s.Core.Writes.Remember(ctx, scope, req.GetOptions())
+	}
+	return resp, err
+}
+
+// withTarget returns a request that cannot start a rotation. tenant is empty for the master key.
+func (s *KeyService) withTarget(ctx context.Context, req *pb.RekeyRequest, tenant string) (*pb.RekeyRequest, error) {
+	req = proto.CloneOf(req)
+	if tenant == "" {
+		key, err := s.Ring.MasterKey(ctx)
+		req.Target = key.GetVersion()
+		return req, err
+	}
+	uid, err := s.rotator().TenantUID(ctx, tenant)
+	if err != nil {
+		return nil, err
+	}
+	key, err := s.Ring.TenantKey(ctx, uid)
+	req.Target = key.GetVersion()
+	return req, err
+}
+
+func (s *KeyService) step(ctx context.Context, req *pb.RekeyRequest, tenant string, writer record.Writer) (*pb.RekeyResponse, error) {
 	rotator := s.rotator()
 	if req.GetMaster() && !req.GetForce() {
 		if err := s.checkNodes(ctx, req); err != nil {

@@ -22,6 +22,9 @@ func (s *Service) MountSecrets(ctx context.Context, req *pb.MountSecretsRequest)
 	if err := c.DecideAll(append([]access.Request{enable}, vaultengines.ToAdopt(in, m.Folder)...)); err != nil {
 		return nil, err
 	}
+	if _, err := s.Core.Writes.Recall(ctx, in.Tenant, req.GetOptions()); err != nil { // a mount that exists needs no write
+		return nil, err
+	}
 	space, err := s.Engines.Latest(ctx, in)
 	if err != nil {
 		return nil, err

@@ -38,6 +38,9 @@ func (s *Service) RotateSecret(ctx context.Context, req *pb.RotateSecretRequest)
 	); err != nil {
 		return nil, err
 	}
+	if _, err := s.Core.Writes.Recall(ctx, ref.Tenant, req.GetOptions()); err != nil { // the secret itself recognizes a duplicate
+		return nil, err
+	}
 	if s.Rotation == nil {
 		return nil, fault.New(fault.Unsupported, "this server does not rotate secrets")
 	}
@@ -45,6 +48,7 @@ func (s *Service) RotateSecret(ctx context.Context, req *pb.RotateSecretRequest)
 	if err != nil {
 		return nil, s.explainSealedLeader(err)
 	}
+	s.Core.Writes.Remember(ctx, ref.Tenant, req.GetOptions())
 	written := record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardData}}
 	s.Core.Writes.Settle(ctx, written, record.Result{Revision: resp.GetHeader().GetRevision()})
 	return resp, nil

@@ -134,6 +134,9 @@ type precondition func(set *issuerSet, old *issuer) (endsLogins bool, err error)
 // interrupted call leaves the issuer in place and can be repeated, and again afterwards, for those
 // that started in between.
 func (s *service) write(ctx context.Context, o *pb.WriteOptions, name string, op record.TxnOp, check precondition) (record.Result, error) {
+	if done, err := s.core.Writes.Recall(ctx, access.AllTenants, o); done != nil || err != nil {
+		return record.Result{Revision: done.GetRevision(), Duplicate: true}, err
+	}
 	caller := core.CallFrom(ctx).Caller
 	set, err := s.currentIssuers(ctx)
 	if err != nil {
@@ -162,6 +165,9 @@ func (s *service) write(ctx context.Context, o *pb.WriteOptions, name string, op
 	if err == nil && ends {
 		// The issuer has changed, so this must finish even if the caller is gone.
 		err = s.endLogins(context.WithoutCancel(ctx), o, name, res.Revision)
+	}
+	if err == nil {
+		s.core.Writes.Remember(ctx, access.AllTenants, o)
 	}
 	return res, err
 }

@@ -3,6 +3,7 @@ package secrets
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -100,7 +101,7 @@ func (f *rotateFlags) check(cmd *cobra.Command) error {
 }
 
 func (f *rotateFlags) rotate(ctx context.Context, cmd *cobra.Command, c *cli.Client, name string) (*pb.RotateSecretResponse, error) {
-	if f.password != "" || f.keyPair != "" {
+	if (f.password != "" || f.keyPair != "") && !hasUsedID(ctx, cmd, c, name) {
 		settings, err := f.withMethod(ctx, c, name)
 		if err == nil {
 			_, err = f.store(ctx, c, name, settings)
@@ -130,6 +131,22 @@ func (f *rotateFlags) rotate(ctx context.Context, cmd *cobra.Command, c *cli.Cli
 	settings.Every = f.every.value
 	r.Secret, err = f.store(ctx, c, name, settings)
 	return r, err
+}
+
+// hasUsedID reports whether the server knows the --request-id of a command. The rotation is then a duplicate or a conflict, and
+// neither may change the settings. It asks with a write whose condition never holds.
+func hasUsedID(ctx context.Context, cmd *cobra.Command, c *cli.Client, name string) bool {
+	if !cli.FlagIsSet(cmd, cli.RequestIDFlag) {
+		return false
+	}
+	options, err := c.WriteOptions(ctx, "")
+	if err == nil {
+		_, err = pb.NewSecretServiceClient(c.Conn).PutSecret(ctx, &pb.PutSecretRequest{
+			Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Options: options,
+			Update: []string{"rotation"}, Settings: &pb.SecretSettings{}, ExpectVersion: new(uint64(math.MaxInt64)),
+		})
+	}
+	return cli.IsReusedID(err) // the next call reports any other error
 }
 
 // withMethod returns the rotation settings of a secret with the method that the flags select.

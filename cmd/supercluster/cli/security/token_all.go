@@ -80,7 +80,7 @@ func revokeCredential(ctx context.Context, c *cli.Client, request *pb.RevokeToke
 	}
 	request.Namespace = c.Namespace
 	for _, request.Name = range names {
-		if r, err = c.RBAC.RevokeToken(ctx, request); !fault.Is(err, fault.NotFound) {
+		if r, err = c.RBAC.RevokeToken(ctx, request); !fault.Is(err, fault.NotFound) && !cli.IsReusedID(err) {
 			return r, err
 		}
 	}
