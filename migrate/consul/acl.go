@@ -129,6 +129,9 @@ func (m *importer) copyACLs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := m.rejectUnverified("no ACL was copied"); err != nil { // a trial cannot tell whether the settings are accepted
+		return err
+	}
 	if err := m.announceACLs(ctx, a); err != nil {
 		return err
 	}

@@ -33,7 +33,8 @@ type Options struct {
 	Overwrite bool
 	// Prune deletes what an import has copied and Consul no longer has.
 	Prune bool
-	// Force lets Prune delete a default deny, and items of a kind of which Consul has none left.
+	// Force accepts permissions that cannot be compared. It also lets Prune delete a default deny, and items of a kind of
+	// which Consul has none left.
 	Force      bool
 	DryRun     bool
 	VerifyOnly bool
@@ -118,6 +119,9 @@ func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, e
 		if err := m.checkPrune(ctx); err != nil {
 			return m.report, err
 		}
+	}
+	if err := m.checkVerifiable(ctx); err != nil {
+		return m.report, err
 	}
 	// Intentions come before the services that they protect.
 	for _, part := range []struct {

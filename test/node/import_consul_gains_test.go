@@ -101,6 +101,9 @@ func (c consulImport) testGains(t *testing.T) {
 			t.Errorf("%q is not among the unverified: %s", want, unverified)
 		}
 	}
+	if r := c.gains(t, "", 3); len(r.Unverified) == 0 || strings.Contains(c.here.do(t, http.MethodGet, "acl/policies", ""), "auditor") {
+		t.Errorf("an import that is unverified has copied policies: %+v", r)
+	}
 	t.Setenv("CONSUL_HTTP_TOKEN", app.token)
 	if r := c.gains(t, "", 3); !strings.Contains(fmt.Sprint(r.Unverified), "all tokens and roles") {
 		t.Errorf("without the policies, the report is %+v", r)

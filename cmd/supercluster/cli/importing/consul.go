@@ -52,8 +52,8 @@ SuperCluster, whose HTTP port must be reachable as well. --timeout limits each r
 
 The exit code is 5 if an item failed or would gain access, if an intention that denies calls is not in effect here, if
 --prune needs --force, or if --verify finds a difference or no key under --prefix. It is 3 if Consul reports that its ACLs
-have hidden data, or if permissions could not be compared. After an import of ACLs, keys are only written if the ACLs of both
-sides can be read. --force accepts what could not be compared.
+have hidden data, or if permissions cannot be compared, which is checked before anything is copied. After an import of
+ACLs, keys are only written if the ACLs of both sides can be read. --force accepts what could not be compared.
 See docs/migration/moving-from-consul.md.`
 
 type consulFlags struct {
