@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,8 +59,9 @@ func (a *App) checkVariables(cmd *cobra.Command, unused []string) error {
 	if a.LookupEnv == nil || !mayWrite(cmd) {
 		return nil
 	}
+	server := cmp.Or(a.Flags.Server, a.Flags.context, a.Getenv("SUPERCLUSTER_CONTEXT")) // a context that is named has a server
 	for _, flag := range []struct{ name, value string }{
-		{"context", a.Flags.context}, {"tenant", a.Flags.tenant}, {"namespace", a.Flags.Namespace},
+		{"context", a.Flags.context}, {"tenant", a.Flags.tenant}, {"namespace", a.Flags.Namespace}, {"server", server},
 	} {
 		variable := "SUPERCLUSTER_" + strings.ToUpper(flag.name)
 		value, set := a.LookupEnv(variable)

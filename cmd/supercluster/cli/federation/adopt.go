@@ -70,7 +70,7 @@ and the copies that an abandoned "region retire --move-data" has left here. Of t
 		case cli.FlagIsSet(cmd, "yes"):
 			return fault.Field("--yes", "requires --discard")
 		}
-		if _, err := registry.ResourceKind(cli.KindName(*kind)); *kind != "" && err != nil {
+		if _, err := registry.ResourceKind(cli.KindName(*kind)); *kind != "" && err != nil && !slices.Contains(dataKinds, *kind) {
 			return err
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {

@@ -14,6 +14,9 @@ import (
 // dataKey is the kind of a superseded key.
 const dataKey = "key"
 
+// dataKinds are the kinds of superseded data that are not kinds of resources.
+var dataKinds = []string{dataKey, "transit-key", "api-object"}
+
 // listSupersededData reads all pages of the superseded keys, secrets and objects of the compatible APIs. An empty kind or region
 // selects all.
 func listSupersededData(ctx context.Context, c *cli.Client, prefix, kind, region string) ([]*pb.SupersededData, error) {

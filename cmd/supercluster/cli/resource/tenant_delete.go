@@ -20,11 +20,15 @@ func ConfirmTenantDeletion(a *cli.App, cmd *cobra.Command, name string) error {
 	var destroys bool
 	err := a.Call(cmd, func(ctx context.Context, c *cli.Client) (err error) {
 		destroys, err = hasAccessRecords(ctx, c, name)
-		if fault.KindOf(err).Retryable() {
+		switch {
+		case fault.Is(err, fault.Denied):
+			destroys = true
+		case fault.Is(err, fault.NotFound), fault.Is(err, fault.Invalid): // the deletion reports these
+		case fault.Is(err, fault.Unsupported): // such a region has none of these records
+		default:
 			return err
 		}
-		destroys = destroys || fault.Is(err, fault.Denied)
-		return nil // the deletion reports any other error
+		return nil
 	})
 	if err != nil || !destroys {
 		return err

@@ -48,8 +48,8 @@ The sidecars of a large region report less often, but at least every 20s.`,
 				return err
 			}
 			if len(r.GetTraffic()) == 0 {
-				if e, ok := fault.As(c.CheckScope(ctx, c.Tenant)); ok {
-					a.Remark("warning: %s", e.Message)
+				if err := c.CheckScope(ctx, c.Tenant); err != nil {
+					return err
 				}
 			}
 			return cli.PrintList(a, r.GetTraffic(), func(t *cli.Table) { trafficTable(t, kind, r.GetTraffic()) })
