@@ -42,6 +42,7 @@ func protectionsOf(m proto.Message) []protection {
 				field: "max_versions", loss: fmt.Sprintf("let later writes destroy all but %d versions", secretspec.DefaultMaxVersions),
 				set: m.GetMaxVersions() != 0, harmless: m.GetMaxVersions() <= secretspec.DefaultMaxVersions,
 			},
+			{field: "versions"}, // no document sets them; see KeepVersions
 		}
 	}
 	return nil
@@ -120,14 +121,15 @@ func KeepProtections(v *View, x Item, t *record.Txn) error {
 	}
 	written := protectionsOf(x.Message)
 	var lost []protection
-	for i, p := range protectionsOf(protectedRecord(v, x)) {
+	stored := protectedRecord(v, x)
+	for i, p := range protectionsOf(stored) {
 		partOfLast := len(lost) > 0 && strings.HasPrefix(p.field, lost[len(lost)-1].field+".")
 		if p.set && !p.harmless && omits(x.Message, written[i]) && !partOfLast {
 			lost = append(lost, p)
 		}
 	}
 	if len(lost) == 0 {
-		return nil
+		return KeepVersions(stored, x.Message)
 	}
 	var fields, losses []string
 	for _, p := range lost {
@@ -136,6 +138,17 @@ func KeepProtections(v *View, x Item, t *record.Txn) error {
 	return fault.Field(x.Kind.Name()+"."+fields[0], "is omitted, so the write would %s", strings.Join(losses, " and ")).
 		WithHint("copy %s from `supercluster get %s %s`; if the removal is intended, add `remove: [%s]`",
 			strings.Join(fields, " and "), x.Kind.Name(), x.Name, strings.Join(slices.Concat(*removalsOf(x.Message), fields), ", "))
+}
+
+// KeepVersions rejects the document of a secret whose `max_versions` gives up stored versions, unless its `remove` confirms that.
+func KeepVersions(stored, written proto.Message) error {
+	old, _ := stored.(*pb.Secret)
+	m, ok := written.(*pb.Secret)
+	if !ok || slices.Contains(m.GetRemove(), "versions") || slices.Contains(m.GetRemove(), "max_versions") {
+		return nil
+	}
+	how := fmt.Sprintf("add `remove: [%s]`", strings.Join(slices.Concat(m.GetRemove(), []string{"versions"}), ", "))
+	return secretspec.CheckLimit(old, m.GetMaxVersions(), "secret.max_versions", how)
 }
 
 // protectedRecord returns the stored message whose protections an item must keep, or nil.

@@ -5375,6 +5375,11 @@ paths:
                   description: Returns only instances in the region with this name, alias or ID.
                   schema:
                     type: string
+                - name: id
+                  in: query
+                  description: Returns only the instance of this region with this ID. A caller who may register that instance needs no permission to list.
+                  schema:
+                    type: string
             responses:
                 "200":
                     description: OK
@@ -16162,6 +16167,9 @@ components:
                     description: |-
                         With `merge`: keeps the fields of the current version even if it is deleted or has expired. That
                          version stays unreadable. Cannot be combined with `merge_json`.
+                force:
+                    type: boolean
+                    description: Accepts a `max_versions` that is lower than the number of versions, which the next value then destroys.
         PutSecretResponse:
             type: object
             properties:
@@ -18406,7 +18414,7 @@ components:
                     description: |-
                         Confirms that the write removes settings: `regions`, `rotation`, `rotation.every`, a `rotation.overlap` above 1h,
                          or a `max_versions` above 10. A write that omits one of them is rejected if the stored secret has it, unless
-                         this list names it. The list is not stored.
+                         this list names it. `versions` confirms a `max_versions` that is lower than the number of versions. The list is not stored.
                          Limit: at most 8 entries.
                 status:
                     allOf:

@@ -164,7 +164,11 @@ func (r registryService) DeleteService(ctx context.Context, req *pb.DeleteServic
 
 func (r registryService) ListInstances(ctx context.Context, req *pb.ListInstancesRequest) (*pb.ListInstancesResponse, error) {
 	ns := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
-	if err := core.CallFrom(ctx).Decide(core.InstancesOf(ns.Tenant, ns.Namespace, req.GetService())); err != nil {
+	need := core.InstancesOf(ns.Tenant, ns.Namespace, req.GetService())
+	if req.GetId() != "" && !core.CallFrom(ctx).Principal.Allows(need) { // the response to a write also shows the instance
+		need = core.On(access.VerbPut, access.KindInstance, ns.Tenant, ns.Namespace, registry.InstanceName(req.GetService(), req.GetId()))
+	}
+	if err := core.CallFrom(ctx).Decide(need); err != nil {
 		return nil, err
 	}
 	p, err := pageOf(req.GetPageSize(), req.GetPageToken(), "instances", ns.Tenant, ns.Namespace, req.GetService(),
@@ -186,6 +190,9 @@ func (r registryService) ListInstances(ctx context.Context, req *pb.ListInstance
 	selected := v.Instances(ns.Tenant, ns.Namespace, registry.Filter{
 		Service: req.GetService(), Tag: req.GetTag(), Zone: req.GetZone(), Health: req.GetHealth(), Scope: scope,
 	})
+	if req.GetId() != "" {
+		selected = where(selected, func(in *registry.InstanceView) bool { return in.Key.IsLocal() && in.Key.ID == req.GetId() })
+	}
 	if err := v.Bounded(req.GetRead(), func(t core.Touched) {
 		t.Scope(scope)
 		for in := range selected {

@@ -9,7 +9,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
-	"supercluster/registry/secretspec"
 	"supercluster/secrets/rotation"
 )
 
@@ -38,9 +37,6 @@ func (api *API) droppedSettings(ref registry.Ref, m *pb.Secret) (all []string) {
 		if s.dropped {
 			all = append(all, fmt.Sprintf("this removes `%s`, so %s; to keep the setting, add it to the document", s.field, s.effect))
 		}
-	}
-	if lost := secretspec.LostByLimit(old, m.GetMaxVersions()); lost > 0 {
-		all = append(all, fmt.Sprintf("this lowers `max_versions`, so the next write of a value destroys at least %d of the versions", lost))
 	}
 	return append(all, rotation.LeftBehind(old, m)...)
 }

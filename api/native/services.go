@@ -69,7 +69,7 @@ var services = []serviceEntry{
 			rpc.Row("GetService", access.VerbGet, access.KindService, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("ListServices", access.VerbList, access.KindService, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("DeleteService", access.VerbDelete, access.KindService, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("ListInstances", access.VerbList, access.KindInstance, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("ListInstances", access.VerbList, access.KindInstance, core.ClassRead, rpc.Small, slog.LevelDebug).Or(access.VerbPut),
 			rpc.Row("PutRoute", access.VerbPut, access.KindRoute, core.ClassWrite, rpc.Medium, slog.LevelInfo),
 			rpc.Row("GetRoute", access.VerbGet, access.KindRoute, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("ListRoutes", access.VerbList, access.KindRoute, core.ClassRead, rpc.Small, slog.LevelDebug),

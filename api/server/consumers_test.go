@@ -53,7 +53,7 @@ func TestFollowConsumers(t *testing.T) {
 	}
 }
 
-// An authenticator reaches five methods beyond those of every caller, and the writes of any kind.
+// An authenticator reaches six methods beyond those of every caller, and the writes of any kind.
 // Their handlers then decide by the kind and the name.
 func TestAuthorization_Authenticator(t *testing.T) {
 	h := newMatrixHarness(t, access.RoleAuthenticator)
@@ -61,6 +61,7 @@ func TestAuthorization_Authenticator(t *testing.T) {
 		switch r.fullName {
 		case pb.ConsumerService_FollowConsumers_FullMethodName, pb.RegistryService_RegisterInstance_FullMethodName, pb.RegistryService_DeregisterInstance_FullMethodName,
 			pb.RegistryService_SetMaintenance_FullMethodName, pb.ProxyConsumerService_FollowProxyConsumers_FullMethodName:
+		case pb.RegistryService_ListInstances_FullMethodName: // only for an instance that it may register
 		case pb.ApplySetService_ListApplySet_FullMethodName, pb.ApplySetService_GetApplySet_FullMethodName: // see TestAuthorization_AuthenticatorAndSets
 		default:
 			anyKind := r.Kind == nil && (r.Class == core.ClassWrite || r.OrVerb == access.VerbPut)

@@ -55,6 +55,7 @@ var samples = []sample{
 	{"RegistryService/ListServices of all namespaces", `{` + inTenant + `,"all_namespaces":true}`, ""},
 	{"RegistryService/DeleteService", `{` + inTenant + `,"name":"web-old"}`, "delete service web-old"},
 	{"RegistryService/ListInstances", `{` + inTenant + `,"service":"web"}`, "list instance web"},
+	{"RegistryService/ListInstances by ID", `{` + inTenant + `,"service":"web","id":"a"}`, ""},
 	{"RegistryService/PutRoute", `{"route":{` + webRoute + `,"service":"web"}}`, "put route web-new"},
 	{"RegistryService/PutRoute backend in prod", `{"route":{` + webRoute + `,"backends":[{"service":"db","namespace":"prod"}]}}`, ""},
 	{"RegistryService/PutRoute mirror in prod", `{"route":{` + webRoute + `,"service":"web","mirror":{"service":"db","namespace":"prod"}}}`, ""},

@@ -91,3 +91,22 @@ func TestSecrets_DeletingTheResourceCanBeUndone(t *testing.T) {
 	_, err = h.resources.DeleteResource(ctx, &pb.DeleteResourceRequest{Kind: "route", Name: "db", Destroy: true})
 	_ = wantFault(t, err, fault.Invalid, "destroy")
 }
+
+func TestSecrets_LoweringTheLimitRequiresConfirmation(t *testing.T) {
+	h, ctx := newSecretsHarness(t), t.Context()
+	for _, name := range []string{"document", "put"} {
+		h.password(name, "1")
+		h.password(name, "2")
+	}
+	secret := &pb.Secret{Name: "document", MaxVersions: 1}
+	write := &pb.PutResourceRequest{Resource: &pb.Resource{Value: &pb.Resource_Secret{Secret: secret}}}
+	_, err := h.resources.PutResource(ctx, write)
+	_ = wantFault(t, err, fault.Invalid, "secret.max_versions")
+	secret.Remove = []string{"versions"}
+	h.ok(h.resources.PutResource(ctx, write))
+
+	const lower = `"name":"put","update":["max_versions"],"settings":{"max_versions":1}`
+	_, err = h.putSecret(ctx, `{`+lower+`}`)
+	_ = wantFault(t, err, fault.Invalid, "settings.max_versions")
+	h.ok(h.putSecret(ctx, `{`+lower+`,"force":true}`))
+}

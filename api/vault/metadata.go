@@ -66,7 +66,7 @@ func (h *Handler) putSettings(req *request, patch bool) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	put := &pb.PutSecretRequest{Tenant: req.tenant, Namespace: req.namespace, Name: req.name, UpdateOnly: patch}
+	put := &pb.PutSecretRequest{Tenant: req.tenant, Namespace: req.namespace, Name: req.name, UpdateOnly: patch, Force: true}
 	if put.Settings, err = settingsOf(body); err != nil {
 		return response{}, err
 	}

@@ -190,6 +190,7 @@ func (c *copier) addVersion(ctx context.Context, v version) (err error) {
 // put writes on the condition that nobody else has written a version.
 func (c *copier) put(ctx context.Context, request *pb.PutSecretRequest, message string) error {
 	request.Name, request.ExpectVersion = c.item.Name, new(c.local.GetStatus().GetVersion())
+	request.Force = true // max_versions follows Vault
 	m, err := c.target.put(ctx, request, message)
 	if err == nil {
 		c.local = m

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 )
 
 // Deletable returns the versions that the deletion of a whole secret covers: the current one, and all that are readable.
@@ -69,6 +70,17 @@ func LostByLimit(m *pb.Secret, limit uint32) (lost int) {
 		}
 	}
 	return lost
+}
+
+// CheckLimit rejects a max_versions that gives up values of a secret. Every native write that sets it must pass this check, or
+// confirm the loss. how names that confirmation.
+func CheckLimit(stored *pb.Secret, limit uint32, field, how string) error {
+	lost := LostByLimit(stored, limit)
+	if lost == 0 {
+		return nil
+	}
+	return fault.Field(field, "is lowered, so the next write of a value would destroy at least %d of the versions", lost).
+		WithHint("keep the limit of %d; if the loss is intended, %s", cmp.Or(stored.GetMaxVersions(), DefaultMaxVersions), how)
 }
 
 // DeletedWithCurrent returns the current version and those that the same write has deleted. It is empty if the current version is

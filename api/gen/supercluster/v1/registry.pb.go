@@ -2366,7 +2366,9 @@ type ListInstancesRequest struct {
 	// The `next_page_token` of the previous response.
 	PageToken string `protobuf:"bytes,9,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Returns only instances in the region with this name, alias or ID.
-	Region        string `protobuf:"bytes,10,opt,name=region,proto3" json:"region,omitempty"`
+	Region string `protobuf:"bytes,10,opt,name=region,proto3" json:"region,omitempty"`
+	// Returns only the instance of this region with this ID. A caller who may register that instance needs no permission to list.
+	Id            string `protobuf:"bytes,11,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2467,6 +2469,13 @@ func (x *ListInstancesRequest) GetPageToken() string {
 func (x *ListInstancesRequest) GetRegion() string {
 	if x != nil {
 		return x.Region
+	}
+	return ""
+}
+
+func (x *ListInstancesRequest) GetId() string {
+	if x != nil {
+		return x.Id
 	}
 	return ""
 }
@@ -4723,7 +4732,7 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"i\n" +
 	"\x15DeleteServiceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x9a\x03\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xb4\x03\n" +
 	"\x14ListInstancesRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12#\n" +
@@ -4736,7 +4745,8 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\x12\x1f\n" +
 	"\x06region\x18\n" +
-	" \x01(\tB\a\xbaH\x04r\x02\x18?R\x06region\"\xad\x01\n" +
+	" \x01(\tB\a\xbaH\x04r\x02\x18?R\x06region\x12\x18\n" +
+	"\x02id\x18\v \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x02id\"\xad\x01\n" +
 	"\x15ListInstancesResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x127\n" +
 	"\tinstances\x18\x02 \x03(\v2\x19.supercluster.v1.InstanceR\tinstances\x12&\n" +

@@ -70,7 +70,7 @@ type Secret struct {
 	VaultMount string `protobuf:"bytes,11,opt,name=vault_mount,json=vaultMount,proto3" json:"vault_mount,omitempty"`
 	// Confirms that the write removes settings: `regions`, `rotation`, `rotation.every`, a `rotation.overlap` above 1h,
 	// or a `max_versions` above 10. A write that omits one of them is rejected if the stored secret has it, unless
-	// this list names it. The list is not stored.
+	// this list names it. `versions` confirms a `max_versions` that is lower than the number of versions. The list is not stored.
 	// Limit: at most 8 entries.
 	Remove []string `protobuf:"bytes,12,rep,name=remove,proto3" json:"remove,omitempty"`
 	// The versions, and the state of rotation and replication.

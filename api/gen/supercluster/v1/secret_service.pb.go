@@ -144,6 +144,8 @@ type PutSecretRequest struct {
 	// With `merge`: keeps the fields of the current version even if it is deleted or has expired. That
 	// version stays unreadable. Cannot be combined with `merge_json`.
 	MergeInactive bool `protobuf:"varint,24,opt,name=merge_inactive,json=mergeInactive,proto3" json:"merge_inactive,omitempty"`
+	// Accepts a `max_versions` that is lower than the number of versions, which the next value then destroys.
+	Force         bool `protobuf:"varint,25,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -328,6 +330,13 @@ func (x *PutSecretRequest) GetFollow() string {
 func (x *PutSecretRequest) GetMergeInactive() bool {
 	if x != nil {
 		return x.MergeInactive
+	}
+	return false
+}
+
+func (x *PutSecretRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
 	}
 	return false
 }
@@ -1776,7 +1785,7 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
 	"\x11BinaryFieldsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xfa\x06\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x90\a\n" +
 	"\x10PutSecretRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -1804,7 +1813,8 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"keep_types\x18\x15 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\x80\bR\tkeepTypes\x12\x1b\n" +
 	"\ttake_over\x18\x16 \x01(\bR\btakeOver\x12\x1f\n" +
 	"\x06follow\x18\x17 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06follow\x12%\n" +
-	"\x0emerge_inactive\x18\x18 \x01(\bR\rmergeInactiveB\x11\n" +
+	"\x0emerge_inactive\x18\x18 \x01(\bR\rmergeInactive\x12\x14\n" +
+	"\x05force\x18\x19 \x01(\bR\x05forceB\x11\n" +
 	"\x0f_expect_version\"\x82\x03\n" +
 	"\x0eSecretSettings\x12 \n" +
 	"\vdescription\x18\x01 \x01(\tR\vdescription\x12C\n" +

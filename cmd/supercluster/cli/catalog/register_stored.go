@@ -21,22 +21,25 @@ func instancePatch(cmd *cobra.Command) *cli.Patch {
 	})
 }
 
-// patchedInstance returns the registered instance with the changes of the flags, or the given instance if there is none. A
-// caller who may register an instance but not list it also registers the given one.
+// patchedInstance returns the registered instance with the changes of the flags, or the given instance if there is none.
 func patchedInstance(ctx context.Context, c *cli.Client, patch *cli.Patch, given *pb.Instance) (*pb.Instance, error) {
 	status, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{})
 	if err != nil && !fault.Is(err, fault.Denied) {
 		return nil, err
 	}
+	name := registry.ItemOf(record.KindInstance, given).Name
+	_, id, _ := registry.SplitInstanceName(name)
 	// A region that is recovering from its peers still lists its own instances.
 	all, first, err := cli.ListAll(ctx, c.Registry.ListInstances, &pb.ListInstancesRequest{
 		Tenant: given.GetTenant(), Namespace: given.GetNamespace(), Service: given.GetService(), Region: status.GetRegion(), PageSize: 5000,
-		Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE},
+		Id: id, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE},
 	}, (*pb.ListInstancesResponse).GetInstances)
-	if err != nil && !fault.Is(err, fault.NotFound) && !fault.Is(err, fault.Denied) {
+	if e, ok := fault.As(err); ok && e.Kind == fault.Denied && c.RunsPreviousRelease(ctx) {
+		return nil, e.WithHint("the command reads the instance to keep its other fields; upgrade the servers, or replace it with `apply`")
+	}
+	if err != nil && !fault.Is(err, fault.NotFound) {
 		return nil, err
 	}
-	name := registry.ItemOf(record.KindInstance, given).Name
 	at := slices.IndexFunc(all, func(in *pb.Instance) bool {
 		return in.GetRegion() == first.GetHeader().GetRegion() && registry.InstanceName(given.GetService(), in.GetId()) == name
 	})
@@ -44,7 +47,6 @@ func patchedInstance(ctx context.Context, c *cli.Client, patch *cli.Patch, given
 		return given, patch.Apply(&pb.Instance{}, given) // this validates the flags
 	}
 	in := all[at]
-	id := in.GetId()
 	if err := patch.Apply(in, given); err != nil {
 		return nil, err
 	}

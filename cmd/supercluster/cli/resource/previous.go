@@ -83,6 +83,9 @@ func checkOmission(ctx context.Context, c *cli.Client, x applied) error {
 	if route != "" && route == written.GetService().GetMetadata()[registry.RouteMark] { // the URLs in `to` state whether it has TLS
 		return nil
 	}
+	if err := registry.KeepVersions(got.GetResource().GetSecret(), x.message); err != nil {
+		return err
+	}
 	dropSmallLimits(got.GetResource().GetSecret())
 	harmless := slices.Concat(removalsOf(written), removalsOf(registry.Replacement(got.GetResource())))
 	for _, field := range removalsOf(registry.Replacement(written)) {

@@ -132,6 +132,9 @@ func putCommand(a *cli.App) *cobra.Command {
 				return fault.New(fault.Unsupported, "the server runs a version that does not support --merge-inactive").
 					WithHint("upgrade the region first")
 			}
+			if err := checkRemovedLabels(ctx, cmd, c, request); err != nil {
+				return err
+			}
 			request.Tenant, request.Namespace, request.Options = c.Tenant, c.Namespace, options
 			r, err := pb.NewSecretServiceClient(c.Writes).PutSecret(ctx, request)
 			if e, ok := fault.As(err); ok && e.Kind == fault.NotFound && request.GetUpdateOnly() {
@@ -149,11 +152,30 @@ func putCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// confirmLimit asks before --max-versions gives up versions that the secret has.
+// checkRemovedLabels rejects a label that the secret does not have. The API accepts one, as a patch in Vault does.
+func checkRemovedLabels(ctx context.Context, cmd *cobra.Command, c *cli.Client, request *pb.PutSecretRequest) error {
+	if len(request.GetRemoveLabels()) == 0 || cli.FlagIsSet(cmd, cli.RequestIDFlag) { // a command that is repeated has removed them
+		return nil
+	}
+	m, err := c.StoredSecret(ctx, request.GetName(), 0)
+	if err != nil {
+		return err
+	}
+	for _, key := range request.GetRemoveLabels() {
+		if _, ok := m.GetLabels()[key]; !ok {
+			return fault.New(fault.NotFound, "--remove-label: the secret has no label %q", key).
+				WithHint("use the key that `supercluster get secret` prints; nothing was changed")
+		}
+	}
+	return nil
+}
+
+// confirmLimit asks before --max-versions gives up versions that the secret has, and passes the answer on to the server.
 func confirmLimit(a *cli.App, cmd *cobra.Command, request *pb.PutSecretRequest) error {
 	name, limit := request.GetName(), request.GetSettings().GetMaxVersions()
 	creates := request.ExpectVersion != nil && request.GetExpectVersion() == 0
-	if !slices.Contains(request.GetUpdate(), "max_versions") || limit >= secretspec.MaxVersions || creates || cli.FlagIsSet(cmd, "yes") {
+	request.Force = cli.FlagIsSet(cmd, "yes")
+	if !slices.Contains(request.GetUpdate(), "max_versions") || limit >= secretspec.MaxVersions || creates || request.GetForce() {
 		return nil
 	}
 	var m *pb.Secret
@@ -161,15 +183,18 @@ func confirmLimit(a *cli.App, cmd *cobra.Command, request *pb.PutSecretRequest) 
 		m, err = c.StoredSecret(ctx, name, 0)
 		return err
 	})
-	switch lost := secretspec.LostByLimit(m, limit); {
+	lost := secretspec.LostByLimit(m, limit)
+	change := fmt.Sprintf("let the next value destroy at least %d of the versions of secret %q", lost, name)
+	switch {
 	case fault.Is(err, fault.Denied):
-		return a.ConfirmDestruction(cmd, fmt.Sprintf("let the next value destroy any versions of secret %q beyond the limit", name))
+		change = fmt.Sprintf("let the next value destroy any versions of secret %q beyond the limit", name)
 	case err != nil && !fault.Is(err, fault.NotFound):
 		return err
-	case lost > 0:
-		return a.ConfirmDestruction(cmd, fmt.Sprintf("let the next value destroy at least %d of the versions of secret %q", lost, name))
+	case lost == 0:
+		return nil
 	}
-	return nil
+	request.Force = true
+	return a.ConfirmDestruction(cmd, change)
 }
 
 // readValue combines the fields of --from-file with those of the arguments.
