@@ -63,7 +63,8 @@ func (w *Writes) requestOp(ctx context.Context, tenant string, o *pb.WriteOption
 		return record.Op{}, false
 	}
 	id, exists := w.cfg.Views.View().Policy().TenantID(cmp.Or(tenant, registry.DefaultTenant))
-	op := record.Op{Type: record.OpTxn, Tenant: id, RequestID: o.GetRequestId(), Seen: math.MaxUint64, Txn: &record.Txn{Shard: record.ShardData}}
+	op := record.Op{Type: record.OpTxn, Tenant: id, RequestID: o.GetRequestId(), Seen: math.MaxUint64}
+	op.Txn = &record.Txn{Shard: record.ShardData}
 	if id == 0 {
 		op.Txn.Shard = record.ShardSystem
 	}

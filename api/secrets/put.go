@@ -120,7 +120,8 @@ func updateSettings(ctx context.Context, d *store.Draft, req *pb.PutSecretReques
 	if req.GetSettings() == nil && len(req.GetUpdate()) == 0 {
 		return nil
 	}
-	if limit := req.GetSettings().GetMaxVersions(); slices.Contains(req.GetUpdate(), "max_versions") && !req.GetForce() {
+	limit := req.GetSettings().GetMaxVersions()
+	if slices.Contains(req.GetUpdate(), "max_versions") && !req.GetForce() {
 		if err := secretspec.CheckLimit(d.Secret, limit, "settings.max_versions", "set `force`, or add --yes"); err != nil {
 			return err
 		}

@@ -87,7 +87,8 @@ func TestRequestID_RevokesOnce(t *testing.T) {
 		}
 	}
 	for _, used := range []*pb.WriteOptions{create.GetOptions(), revoke.GetOptions()} {
-		_, err := pb.NewConfigServiceClient(w.conn).PutConfig(ctx, &pb.PutConfigRequest{Config: &pb.Config{Tenant: shop, Name: "a"}, Options: used})
+		put := &pb.PutConfigRequest{Config: &pb.Config{Tenant: shop, Name: "a"}, Options: used}
+		_, err := pb.NewConfigServiceClient(w.conn).PutConfig(ctx, put)
 		if !fault.Is(fromGRPC(err), fault.Conflict) {
 			t.Errorf("%v: %v", used, err)
 		}

@@ -100,6 +100,7 @@ func cmdUndo(script *testscript.TestScript, _ bool, _ []string) {
 			ts.run(append([]string{"secret", "put", x.name, "password=a"}, x.scope...)...)
 		}
 	}
+	prune := func() { ts.run("apply", "--set", "examples", "--prune", "-f", ts.MkAbs("last")) }
 	each := func(command func(undone) []string) func() {
 		return func() {
 			for _, x := range slices.Backward(all) {
@@ -112,7 +113,7 @@ func cmdUndo(script *testscript.TestScript, _ bool, _ []string) {
 		delete func()
 		keeps  []string
 	}{
-		{"--prune", func() { ts.run("apply", "--set", "examples", "--prune", "-f", ts.MkAbs("last")) }, []string{"tenant", "placement", "secret"}},
+		{"--prune", prune, []string{"tenant", "placement", "secret"}},
 		{"delete KIND", each(func(x undone) []string { return []string{"delete", x.kind, x.name} }), nil},
 		{"KIND delete", each(func(x undone) []string { return []string{x.kind, "delete", x.name} }), nil},
 	} {
