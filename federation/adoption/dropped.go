@@ -126,10 +126,7 @@ func (a *Adopter) eachDropped(r state.Reader, in Space, prefix string, visit fun
 		if regions == nil {
 			regions, err = state.Regions(r)
 		}
-		if p, ok := dataPartOf(head.Key); ok {
-			if p.hasLeft(regions) {
-				visit(head.Key, nil)
-			}
+		if _, ok := dataPartOf(head.Key); ok {
 			return err
 		}
 		if original, by, ok := deletionOf(head.Key); ok && by > 0 && int(by) <= len(regions) {

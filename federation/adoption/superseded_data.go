@@ -79,19 +79,10 @@ func dataPartOf(k record.Key) (p dataPart, ok bool) {
 	return p, true
 }
 
-// hasLeft reports whether the region of an entry has been removed. The copies of its data are then the only ones.
-func (p dataPart) hasLeft(regions []record.Region) bool {
-	return slices.ContainsFunc(regions, func(r record.Region) bool { return r.ID == p.from && r.Removed })
-}
-
 // eachData visits the first part of each entry in a range.
 func eachData(r state.Reader, rng record.Range, visit func(name string, from [16]byte) error) error {
-	regions, err := state.Regions(r)
-	if err != nil {
-		return err
-	}
 	return state.EachHead(r, rng, func(head *record.Record) error {
-		if p, ok := dataPartOf(head.Key); ok && p.first && !p.hasLeft(regions) {
+		if p, ok := dataPartOf(head.Key); ok && p.first {
 			return visit(strings.Clone(head.Key.Name), p.from)
 		}
 		return nil
@@ -153,4 +144,31 @@ func (a *Adopter) DiscardData(ctx context.Context, in Space, prefix string, w re
 		return 0, err
 	}
 	return n, a.write(ctx, deletes, w)
+}
+
+// DataFrom returns the keys of the records that store the entries from a region.
+func DataFrom(r state.Reader, in Space, from [16]byte) (map[record.Key]bool, error) {
+	keys := map[record.Key]bool{}
+	err := state.EachHead(r, in.records(record.KindDropped, record.ScopeRegion, ""), func(head *record.Record) error {
+		if p, ok := dataPartOf(head.Key); ok && p.from == from {
+			keys[in.dataKey(strings.Clone(head.Key.Name))] = true
+		}
+		return nil
+	})
+	return keys, err
+}
+
+// DiscardDataFrom is DiscardData for the entries from a region.
+func (a *Adopter) DiscardDataFrom(ctx context.Context, in Space, from [16]byte, w record.Writer) error {
+	var deletes []record.TxnOp
+	if err := a.cfg.Here.Read(func(r state.Reader) error {
+		keys, err := DataFrom(r, in, from)
+		for key := range keys {
+			deletes = append(deletes, record.TxnOp{Type: record.TxnDelete, Key: key})
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	return a.write(ctx, deletes, w)
 }

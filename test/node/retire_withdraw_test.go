@@ -61,9 +61,65 @@ func TestRetireData_WithdrawalLeavesWhatTheHomeUses(t *testing.T) {
 	dc1.run("!"+retireWithData, `in region dc2: "vault/policy/rewritten" (`)
 	to.want(t, "DELETE sys/policies/acl/rewritten", "", 204, "")
 	dc1.run(retireWithData, "all peers have removed")
-	dc2.run("federation superseded", "0 of 0")
+	dc2.prints("federation superseded", "0 of 0")
 	moving.worksAt(t, to)
 	issued.want(t, "GET secret/data/roles/cards", "", 200, "of cards")
+}
+
+func TestRetireData_RepeatedMoveBringsNothingDeletedBack(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, _ := startSharingSites(t, "vault")
+	dc2.trustsFully(dc1)
+	from, to := dc1.vaultAdmin(), dc2.vaultAdmin()
+	moving := useUsualMounts(t, from, "cards")
+	from.policy(t, "gone", `path "secret/*" {capabilities=["read"]}`)
+	from.set(t, "auth/approle/role/gone", `{"token_policies":["gone"]}`)
+	for _, name := range []string{"gone", "kept"} {
+		from.ok(t, "PUT transit/keys/"+name, "")
+		from.ok(t, "PUT transit/keys/"+name+"/config", `{"deletion_allowed":true}`)
+	}
+	for _, command := range []string{"secret put gone v=1", "secret put part v=1", "secret put part v=2", "kv put gone 1"} {
+		dc1.run(command)
+	}
+	dc1.interruptRetirement(dc2)
+	dc2.prints("kv get gone", "1")
+	order := adoption.RegionOrder{Region: dc2.Running().Identity.RegionID, Principal: "ops"}
+	dc2.restart(func() {
+		_, _ = dc1.Running().Federation.Adopter().Retire(dc1.ctx, dc1.Running().Identity.RegionID, order) // it only ends the freeze
+		dc1.prints("kv get gone", "1")
+		for _, command := range []string{"secret destroy gone --yes", "secret destroy part --version 1 --yes", "kv delete gone"} {
+			dc1.run(command)
+		}
+		for _, path := range []string{"auth/approle/role/gone", "sys/policies/acl/gone", "transit/keys/gone"} {
+			from.want(t, "DELETE "+path, "", 204, "")
+		}
+	})
+	dc1.abandonRetirement(dc2)
+	from.want(t, "DELETE transit/keys/kept", "", 204, "")
+	dc1.run("!"+retireWithData+" --force", "has left copies in region dc2", "transit/keys/gone", "transit/keys/kept")
+	to.want(t, "DELETE transit/keys/gone", "", 204, "")
+	dc2.run("federation superseded transit/keys/kept --discard --yes")
+	dc1.run(retireWithData, "all peers have removed")
+	for _, command := range []string{"secret get gone", "secret get part --version 1", "kv get gone"} {
+		dc2.run("!" + command)
+	}
+	dc2.run("secret get part --field v", "2")
+	to.steps(t, []vaultStep{
+		{"GET auth/approle/role/gone", "", 404, ""}, {"GET sys/policies/acl/gone", "", 404, ""}, {"GET transit/keys/kept", "", 200, ""},
+	})
+	moving.worksAt(t, to)
+}
+
+func TestRetireData_ListOfCopiesOutlastsARetirementWithoutData(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, _ := startSharingSites(t)
+	dc1.run("kv put k 1")
+	dc1.interruptRetirement(dc2)
+	dc2.prints("kv get k", "1")
+	dc2.run("kv put k 2")
+	dc1.abandonRetirement(dc2)
+	dc1.run("region retire dc1 --to dc2 --force", "all peers have removed")
+	dc2.run("federation superseded", "dc1", "a copy, in use here")
 }
 
 func TestRetireData_AdoptionEndsTheWithdrawal(t *testing.T) {

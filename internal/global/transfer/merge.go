@@ -55,7 +55,9 @@ type Merge struct {
 	// Run identifies an attempt to retire. With Withdraw, the call only asks for Space.Withdraw.
 	Run      uint64 `json:"run,omitempty"`
 	Withdraw bool   `json:"withdraw,omitempty"`
-	// Answers repeats Merged.List. Has says for each of Merged.Copies whether the sender still has the original.
+	// SkipLeft is the number of Merged.Left that earlier calls without Items have returned.
+	SkipLeft int `json:"skip_left,omitempty"`
+	// Answers repeats Merged.List. Has is true for each of Merged.Copies, because release 0.5.0 keeps a copy otherwise.
 	Answers string `json:"answers,omitempty"`
 	Has     []bool `json:"has,omitempty"`
 }

@@ -48,10 +48,12 @@ type Merged struct {
 	KeepsRoot bool `json:"keeps_root,omitempty"`
 	// Proves is set by a receiver that reads the items of each write as a client would, before it responds.
 	Proves bool `json:"proves,omitempty"`
-	// More is set if a withdrawal has not ended. List then may name its next step, which Space.Confirm must answer for Copies.
+	// More is set if a withdrawal has not ended. List then may name its next step, which Confirm must answer for Copies.
 	More   bool     `json:"more,omitempty"`
 	List   string   `json:"list,omitempty"`
 	Copies []Parcel `json:"copies,omitempty"`
+	// Left has the copies of abandoned runs, in the answer to a check without items. More is set if there are further ones.
+	Left []LeftCopy `json:"left,omitempty"`
 	// Stay names the copies that a step has not deleted.
 	Stay []string `json:"stay,omitempty"`
 	// Changed has the records that the call has stored or deleted, or has tried to, with the names that users know.
@@ -163,8 +165,11 @@ func (m *merging) open(ctx context.Context) (Merged, error) {
 	if err := checkCeiling(ID{Kind: record.KindKV}, m.sender.Ceiling); err != nil {
 		return Merged{}, err
 	}
-	if m.Obstacle = own.obstacle(from, "the new home", "the retiring region"); m.Obstacle != "" || !m.Write {
+	if m.Obstacle = own.obstacle(from, "the new home", "the retiring region"); m.Obstacle != "" {
 		return m.Merged, nil
+	}
+	if err := m.reviewLeft(ctx); err != nil || !m.Write {
+		return m.Merged, err
 	}
 	advance := &record.Advance{Revision: from.Revision + 1, Writer: record.Writer{Time: time.Now().UnixNano(), Actor: m.sender.Actor}}
 	_, err := m.Region.Propose(ctx, record.Op{Type: record.OpAdvance, Advance: advance})

@@ -64,9 +64,9 @@ func isRoleID(id ID) bool {
 	return strings.HasPrefix(rest, "role-id/")
 }
 
-// keeps reports whether a copy stays: if it has changed here, if the sender no longer has the original, or if something that stays needs
-// it. Credentials and parts do not need an original, and tokens and leases never stay, because the sender may have revoked them.
-func (m *merging) keeps(a arrival, rec *record.Record, original bool, n needs) bool {
+// keeps reports whether a copy stays: if it has changed here, or if something that stays may need it. Tokens and leases never stay,
+// because the sender may have revoked them.
+func (m *merging) keeps(a arrival, rec *record.Record, n needs) bool {
 	id := a.id()
 	rest, mounted := strings.CutPrefix(id.Name, "mount/")
 	mount, _, _ := strings.Cut(rest, "/")
@@ -79,7 +79,7 @@ func (m *merging) keeps(a arrival, rec *record.Record, original bool, n needs) b
 	case stage == stageParts:
 		_, exists := m.view.Policy().Setting(m.prefixOf(wholeOf(id, rec.Value)))
 		return exists
-	case rec.Version != a.Lineage.Version, !original && !isUser(id):
+	case rec.Version != a.Lineage.Version:
 		return true
 	case id.Kind == record.KindVaultEngine && strings.HasPrefix(sortOf(id.Name), "key/"): // nothing shows whether it has encrypted here
 		return true

@@ -31,14 +31,12 @@ func (s *site) mergeInto(to *site, run uint64, write bool, before func(Merge)) (
 	})
 }
 
-func (s *site) withdraw(source *site, run uint64, from Sender) {
+func (s *site) withdraw(run uint64, from Sender) {
 	for call, more := (Merge{}), true; more; {
 		call.Run = run
 		answer, err := s.open().Withdraw(s.t.Context(), call, from)
 		s.must(err)
-		call, err = source.open().Confirm(answer)
-		s.must(err)
-		more = answer.More
+		call, more = Confirm(answer), answer.More
 	}
 }
 
@@ -161,12 +159,12 @@ func TestWithdraw_DeletesOnlyTheCopiesOfItsRun(t *testing.T) {
 	to.Delete(record.KindKV, "2")
 	to.put(key("2"), "created again")
 
-	to.withdraw(from, 2, trusted())
-	to.withdraw(from, 1, Sender{ID: [16]byte{2}})
+	to.withdraw(2, trusted())
+	to.withdraw(1, Sender{ID: [16]byte{2}})
 	if n := len(to.Records(record.KindKV)); n != 2*batchRecords {
 		t.Fatalf("another run or region has left %d keys", n)
 	}
-	to.withdraw(from, 1, trusted())
+	to.withdraw(1, trusted())
 	got, _ := to.contents()
 	if want := map[ID]string{key("0"): "copy", key("1"): "changed", key("2"): "created again"}; !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -188,7 +186,7 @@ func TestWithdraw_KeepsEtcdAuthenticationForTheKeysThatStay(t *testing.T) {
 		if written {
 			to.put(ID{record.KindKV, "k"}, "protected")
 		}
-		to.withdraw(from, 1, trusted())
+		to.withdraw(1, trusted())
 		o, err := to.open().outline(false)
 		if err != nil || (o.EtcdEnabledAt != 0) != written || (to.value(etcdRootUser) != "") != written || to.value(other) != "" {
 			t.Errorf("with a key that stays: %v; root is %q in %+v: %v", written, to.value(etcdRootUser), o, err)
@@ -196,7 +194,7 @@ func TestWithdraw_KeepsEtcdAuthenticationForTheKeysThatStay(t *testing.T) {
 	}
 }
 
-func TestWithdraw_KeepsTransitKeysAndWhatTheSenderLacks(t *testing.T) {
+func TestWithdraw_KeepsTransitKeysButNotWhatTheSenderHasDeleted(t *testing.T) {
 	from, to := newSite(t), newSite(t)
 	from.put(tableID, transitTable("a"))
 	to.put(tableID, transitTable("b"))
@@ -211,10 +209,8 @@ func TestWithdraw_KeepsTransitKeysAndWhatTheSenderLacks(t *testing.T) {
 	from.Delete(record.KindKV, "replaced")
 	from.put(ID{record.KindKV, "replaced"}, "other")
 	from.put(ID{record.KindKV, "changed"}, "other")
-	to.withdraw(from, 1, trusted())
-	want := map[ID]string{
-		{record.KindKV, "deleted"}: "copy", {record.KindKV, "replaced"}: "copy", {record.KindSecretValue, "/engine/b/c\x001"}: "material",
-	}
+	to.withdraw(1, trusted())
+	want := map[ID]string{{record.KindSecretValue, "/engine/b/c\x001"}: "material"}
 	if got, _ := to.contents(); !maps.Equal(got, want) || len(to.Records(record.KindVaultEngine)) != 2 {
 		t.Errorf("got %v and %v, want %v", got, to.Records(record.KindVaultEngine), want)
 	}
@@ -238,7 +234,7 @@ func TestWithdraw_KeepsTheSettingsThatOthersNeed(t *testing.T) {
 	from.must(err)
 	to.set(consulRealm+"binding-rule/b", `{"AuthMethod":"CI","BindType":"role","BindName":"app-${value.name}"}`)
 	to.set(etcdSettings+"user/own", `{"roles":["read"]}`)
-	to.withdraw(from, 1, trusted())
+	to.withdraw(1, trusted())
 	for name := range others {
 		if stays := to.value(ID{record.KindSetting, name}) != ""; stays != (needed[name] != "") {
 			t.Errorf("%s stays: %v", name, stays)
@@ -259,8 +255,90 @@ func TestWithdraw_KeepsTheConnectionOfARole(t *testing.T) {
 	}
 	engine = func(name string) ID { return ID{record.KindVaultEngine, "mount/own/" + name} }
 	to.put(engine("role/own"), `{"connection":"used"}`)
-	to.withdraw(from, 1, trusted())
+	to.withdraw(1, trusted())
 	if to.value(engine("connection/used")) == "" || to.value(engine("connection/unused")) != "" {
 		t.Errorf("left: %v", to.Records(record.KindVaultEngine))
 	}
+}
+
+func TestMerge_NamesLeftCopiesWhoseOriginalsWereDeleted(t *testing.T) {
+	from, to := newSite(t), newSite(t)
+	from.put(tableID, transitTable("a"))
+	to.put(tableID, transitTable("b"))
+	from.put(ID{record.KindSecretValue, "/engine/a/c\x001"}, "material")
+	for _, name := range []string{"cards", "mail"} {
+		from.put(ID{record.KindVaultEngine, "mount/a/key/" + name}, `{"id":"c"}`)
+	}
+	const keys = 200 // their names fill several answers
+	key := func(n int) ID { return ID{record.KindKV, fmt.Sprintf("%04d%0900d", n, 0)} }
+	for n := range keys {
+		from.put(key(n), "copy")
+	}
+	_, err := from.mergeInto(to, 1, true, nil)
+	from.must(err)
+	for n := range keys {
+		to.put(key(n), "changed")
+	}
+	to.withdraw(1, trusted())
+	deleted := func() string {
+		result, err := from.mergeInto(to, 2, false, nil)
+		from.must(err)
+		return result.Deleted()
+	}
+	if got := deleted(); got != "" {
+		t.Fatalf("all originals exist, but the check names %s", got)
+	}
+	from.Delete(record.KindVaultEngine, "mount/a/key/cards")
+	from.Delete(record.KindKV, key(keys-1).Name)
+	if got := deleted(); !strings.Contains(got, "transit/keys/cards") || !strings.Contains(got, `key "0199`) || strings.Count(got, ", ") != 1 {
+		t.Fatalf("the check names %s", got)
+	}
+	to.Delete(record.KindVaultEngine, "mount/b/key/cards")
+	to.Delete(record.KindKV, key(keys-1).Name)
+	if got := deleted(); got != "" {
+		t.Errorf("the copies are gone, but the check names %s", got)
+	}
+}
+
+// Each change of `survive` begins with a copy, which must also delete what the other members have merged in an abandoned one.
+func TestCopy_LeavesNothingOfAnAbandonedChange(t *testing.T) {
+	first, second, group := newSite(t), newSite(t), newSite(t)
+	ids := func(name string) []ID {
+		return []ID{
+			{record.KindKV, name}, {record.KindVaultEngine, "mount/a/key/" + name}, {record.KindSecretValue, "/engine/a/" + name + "\x001"},
+		}
+	}
+	policy := func(name string) ID { return ID{record.KindSetting, vaultRealm + "policy/" + name} }
+	sources := map[string]*site{"first": first, "second": second}
+	for name, s := range sources {
+		s.set(policy(name).Name, "{}")
+		for _, id := range ids(name) {
+			s.put(id, `{"id":"`+name+`"}`)
+		}
+	}
+	change := func(exists bool) {
+		group.must((&Copy{From: first.open(), To: group.open(), Kinds: All}).Run(t.Context()))
+		offer, err := second.open().OfferAsMember()
+		group.must(err)
+		_, err = offer.Send(t.Context(), true, func(call Merge, _ int) (Merged, error) {
+			return group.open().Accept(t.Context(), call, Sender{Member: true})
+		})
+		group.must(err)
+		for name := range sources {
+			for _, id := range append(ids(name), policy(name)) {
+				if (group.value(id) != "") != exists {
+					t.Errorf("%s exists: %v", describe(id), !exists)
+				}
+			}
+		}
+	}
+	change(true)
+	for name, s := range sources {
+		deletion := record.TxnOp{Type: record.TxnDelete, Key: s.open().keyOf(policy(name))}
+		s.Do(record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardSystem, Then: []record.TxnOp{deletion}}})
+		for _, id := range ids(name) {
+			s.Delete(id.Kind, id.Name)
+		}
+	}
+	change(false)
 }

@@ -22,16 +22,37 @@ type Result struct {
 	// Unproved is set if the receiver runs a release that does not prove that it serves what it has stored.
 	Unproved bool
 
-	conflicts []string
-	more      int
+	conflicts, deleted names
 }
 
 // Conflicts lists the first conflicts, and counts the others. It is empty if there are none.
-func (r *Result) Conflicts() string {
-	if r.more > 0 {
-		return fmt.Sprintf("%s, and %d more", strings.Join(r.conflicts, ", "), r.more)
+func (r *Result) Conflicts() string { return r.conflicts.String() }
+
+// Deleted is Conflicts for the copies that an abandoned run has left in the receiver, and whose originals have been deleted since.
+// Only a check finds them.
+func (r *Result) Deleted() string { return r.deleted.String() }
+
+// names has the first names of a list, and the number of the others.
+type names struct {
+	first []string
+	more  int
+}
+
+func (n *names) add(name string) {
+	switch {
+	case slices.Contains(n.first, name):
+	case len(n.first) < maxConflicts:
+		n.first = append(n.first, name)
+	default:
+		n.more++
 	}
-	return strings.Join(r.conflicts, ", ")
+}
+
+func (n *names) String() string {
+	if n.more > 0 {
+		return fmt.Sprintf("%s, and %d more", strings.Join(n.first, ", "), n.more)
+	}
+	return strings.Join(n.first, ", ")
 }
 
 func (r *Result) add(answer Merged) {
@@ -42,13 +63,7 @@ func (r *Result) add(answer Merged) {
 		r.Room.Adds[l] += adds
 	}
 	for _, name := range answer.Conflicts {
-		switch {
-		case slices.Contains(r.conflicts, name):
-		case len(r.conflicts) < maxConflicts:
-			r.conflicts = append(r.conflicts, name)
-		default:
-			r.more++
-		}
+		r.conflicts.add(name)
 	}
 }
 
@@ -60,9 +75,12 @@ func (o *Offer) Send(ctx context.Context, write bool, call func(m Merge, done in
 		return r, err
 	}
 	r.add(first)
+	if err := o.findDeleted(&r, first, call); err != nil {
+		return r, err
+	}
 	done := 0
 	for m, err := range o.batches(ctx, write) {
-		if err != nil || r.Obstacle != "" || write && len(r.conflicts) > 0 {
+		if err != nil || r.Obstacle != "" || write && len(r.conflicts.first) > 0 {
 			return r, err
 		}
 		m.FirstJoins = first.Joins

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
@@ -135,20 +136,9 @@ func (s *Space) CheckRuns() error {
 	})
 }
 
-// Confirm returns the call of a withdrawal that follows an answer. The space is the current state of the sender.
-func (s *Space) Confirm(asked Merged) (Merge, error) {
-	call := Merge{Withdraw: true, Answers: asked.List}
-	for _, p := range asked.Copies {
-		if rankOf(p.id()) < 0 {
-			return call, errUnmergeable
-		}
-		rec, err := s.get(p.id())
-		if err != nil {
-			return call, err
-		}
-		call.Has = append(call.Has, rec != nil && s.owns(rec) && rec.CreateRevision == p.Lineage.CreateRevision)
-	}
-	return call, nil
+// Confirm returns the call of a withdrawal that follows an answer.
+func Confirm(asked Merged) Merge {
+	return Merge{Withdraw: true, Answers: asked.List, Has: slices.Repeat([]bool{true}, len(asked.Copies))}
 }
 
 // Withdraw takes a step in deleting what a run has added. While the answer has More, it must be repeated with the result of Confirm.
@@ -205,7 +195,7 @@ func (m *merging) planWithdrawal(all []arrival) error {
 	if err != nil {
 		return err
 	}
-	for i, a := range all {
+	for _, a := range all {
 		old, err := m.get(a.id())
 		switch {
 		case err != nil:
@@ -214,7 +204,7 @@ func (m *merging) planWithdrawal(all []arrival) error {
 		case a.id() == tableID:
 			m.withdrawMounts(old, a.Mounts, needs.Needs)
 		case old.CreateRevision != a.Lineage.CreateRevision || !m.owns(old):
-		case !m.keeps(a, old, m.Has[i], needs):
+		case !m.keeps(a, old, needs):
 			m.changes = append(m.changes, edited{Item: &Item{ID: a.id()}, revision: old.ModifyRevision, deletes: true})
 		case m.stageOf(a.id()) != stageParts:
 			m.Stay, m.staying = append(m.Stay, m.show(a.id())), append(m.staying, a.id())
@@ -239,12 +229,11 @@ func (m *merging) withdrawMounts(table *record.Record, arrived []vaultengines.Mo
 // of its etcd users.
 func ArrivedCredentials(list *record.Record) (names []string, _ error) {
 	var all []arrival
-	var in Space
-	var sender string
-	if _, err := fmt.Sscanf(list.Key.Name, ArrivalsPrefix+"%x/%x/%x/", &sender, &in.tenant, &in.namespace); err != nil ||
-		json.Unmarshal(list.Value, &all) != nil {
+	ids, err := spaceOfList(list.Key.Name)
+	if err != nil || json.Unmarshal(list.Value, &all) != nil {
 		return nil, errDamagedList
 	}
+	in := Space{tenant: ids.Tenant, namespace: ids.Namespace}
 	for _, a := range all {
 		if accessor, ok := rbac.AccessorOf(string(a.Name)); ok && a.Kind == record.KindToken {
 			names = append(names, accessor)
@@ -253,4 +242,11 @@ func ArrivedCredentials(list *record.Record) (names []string, _ error) {
 		}
 	}
 	return names, nil
+}
+
+// spaceOfList parses the name of a setting under ArrivalsPrefix.
+func spaceOfList(name string) (in adoption.Space, err error) {
+	var sender string
+	_, err = fmt.Sscanf(name, ArrivalsPrefix+"%x/%x/%x/", &sender, &in.Tenant, &in.Namespace)
+	return in, err
 }

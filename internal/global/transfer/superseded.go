@@ -78,15 +78,20 @@ func (s *Space) SetAside(ctx context.Context, serving *Space, self [16]byte) err
 func (m *merging) listCopies(ctx context.Context) error {
 	list := supersededList{space: m.Space, from: m.sender.ID, actor: m.sender.Actor}
 	for _, id := range m.staying {
-		kind, name := m.subject(id)
-		if kind == adoption.DataObject {
-			name = rbac.RedactAll(m.nameOf(id))
-		}
-		if err := list.add(ctx, &pb.SupersededData{Kind: kind, Name: []byte(name), Copy: true}); err != nil {
+		if err := list.add(ctx, m.entryOf(id)); err != nil {
 			return err
 		}
 	}
 	return list.flush(ctx)
+}
+
+// entryOf returns the entry that lists a record as a copy.
+func (m *merging) entryOf(id ID) *pb.SupersededData {
+	kind, name := m.subject(id)
+	if kind == adoption.DataObject {
+		name = rbac.RedactAll(m.nameOf(id))
+	}
+	return &pb.SupersededData{Kind: kind, Name: []byte(name), Copy: true}
 }
 
 // supersededList writes entries in as few transactions as it can.

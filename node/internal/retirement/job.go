@@ -163,7 +163,8 @@ func (j *job) merge(ctx context.Context, n namespace, write bool) error {
 		j.report("%s the data of %s: %d of %d records", verb, n, done, offer.Len())
 		return j.ask(ctx, r, call)
 	})
-	if offer.Len() == 0 && (err == nil || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Denied) || fault.Is(err, fault.Conflict)) {
+	if offer.Len() == 0 && result.Deleted() == "" &&
+		(err == nil || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Denied) || fault.Is(err, fault.Conflict)) {
 		return nil // the new home only learns the revision, if it takes part
 	}
 	if err == nil && !write {
@@ -208,6 +209,10 @@ func (j *job) explain(n namespace, result *transfer.Result, err error) error {
 	case result.Conflicts() != "":
 		return fault.New(fault.Conflict, "names of %s are in use in region %s: %s", n, target, result.Conflicts()).
 			WithHint("%s", transfer.ConflictHint)
+	case result.Deleted() != "":
+		return fault.New(fault.Conflict, "an abandoned attempt has left copies in region %s of what was deleted from %s since: %s",
+			target, n, result.Deleted()).WithHint("clients there may have used them, so delete them there and repeat the command; " +
+			"to keep one, run `supercluster federation superseded NAME --discard` there first")
 	}
 	return err
 }

@@ -183,7 +183,7 @@ func (m *Mover) withdrawRun(ctx context.Context, r run) error {
 			return nil
 		}
 		if len(answer.Stay) > 0 {
-			m.cfg.Log.Warn("copies of an abandoned retirement stay, because they may be in use there or were deleted here",
+			m.cfg.Log.Warn("copies of an abandoned retirement stay, because they may be in use there",
 				"region", m.cfg.Federation.Homes().Name(r.Region), "count", len(answer.Stay),
 				"first", strings.Join(answer.Stay[:min(len(answer.Stay), maxLogged)], ", "))
 		}
@@ -196,7 +196,7 @@ func (m *Mover) withdrawRun(ctx context.Context, r run) error {
 	}
 }
 
-// confirm tells the new home which originals this region has now.
+// confirm lets the new home continue a withdrawal, if this region still stores the namespace.
 func (m *Mover) confirm(ctx context.Context, r run, asked transfer.Merged) (call transfer.Merge, _ error) {
 	if err := m.cfg.Data.Secrets.CatchUp(ctx); err != nil {
 		return call, err
@@ -213,7 +213,7 @@ func (m *Mover) confirm(ctx context.Context, r run, asked transfer.Merged) (call
 	if space.Hold > adoption.RetirementHold {
 		return call, errNoOriginals
 	}
-	return space.Confirm(asked)
+	return transfer.Confirm(asked), nil
 }
 
 // CheckWithdrawn implements adoption.Data.
@@ -259,10 +259,17 @@ func (m *Mover) tidy(ctx context.Context) {
 	}
 }
 
+// keepOfFormerPeers also stops listing the copies of earlier runs as superseded, if the last run has made them part of the moved data.
 func (m *Mover) keepOfFormerPeers(ctx context.Context) error {
-	_, err := m.keepArrivals(ctx, func(rows state.Reader, from [16]byte, _ string) (bool, error) {
+	_, err := m.keepArrivals(ctx, func(rows state.Reader, from [16]byte, rest string) (bool, error) {
 		peer, err := isPeer(rows, from)
-		return !peer, err
+		if err != nil || peer {
+			return false, err
+		}
+		if in, reviewed := transfer.ReviewedSpace(fmt.Sprintf("%s%x/%s", transfer.ArrivalsPrefix, from, rest)); reviewed {
+			err = m.cfg.Federation.Adopter().DiscardDataFrom(ctx, in, from, writer("federation"))
+		}
+		return true, err
 	})
 	return err
 }
