@@ -60,3 +60,8 @@ func RestoreGroup(c config.Server, read func(region.RestoreConfig) (region.Resto
 	}
 	return group.Restore(filepath.Join(c.DataDir, region.GroupDir), c.Node, identity.RegionID, read)
 }
+
+// GroupReplica returns the data directory of a server's newest replica of its group, or "" if it has none.
+func GroupReplica(c config.Server) string {
+	return group.NewestReplica(filepath.Join(c.DataDir, region.GroupDir))
+}

@@ -26,6 +26,14 @@ func BackupStopped(ctx context.Context, dataDir string, w io.Writer, version str
 		return err
 	}
 	defer folder.Close()
+	return readStopped(ctx, folder, func(s *store.Store) error {
+		_, err := writeLocalBackup(w, s.Pin, folder.Node(), version, at)
+		return err
+	})
+}
+
+// readStopped calls read with the state of a node that is not running, once that has all committed entries of its log.
+func readStopped(ctx context.Context, folder *node.Folder, read func(*store.Store) error) error {
 	var replica *node.Node
 	s, err := store.New(store.Config{
 		Dir: folder.StateDir(), Shard: 1, Replica: folder.Replica(), Restored: folder.Restored(), RingEvents: 1,
@@ -41,10 +49,7 @@ func BackupStopped(ctx context.Context, dataDir string, w io.Writer, version str
 		now, _ := s.Published()
 		return now.Applied
 	}
-	return replica.Replay(ctx, applied, func() error {
-		_, err := writeLocalBackup(w, s.Pin, folder.Node(), version, at)
-		return err
-	})
+	return replica.Replay(ctx, applied, func() error { return read(s) })
 }
 
 func writeLocalBackup(w io.Writer, pin func() (state.Reader, func(), error), name, version string, at time.Time) (backup.Trailer, error) {

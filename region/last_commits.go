@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"log/slog"
 
 	"supercluster/region/node"
 	"supercluster/region/record"
@@ -21,24 +20,21 @@ type LastCommit struct {
 	Digest []byte `json:"digest,omitempty"`
 }
 
-// LastCommits reads the data directory of a node that is not running, even if that was removed. It does not replay the log.
+// LastCommits reads the data directory of a node that is not running, even if that was removed.
 func LastCommits(ctx context.Context, dataDir string) (all []LastCommit, err error) {
 	folder, err := node.OpenFormer(dataDir)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
-	s, err := store.New(store.Config{
-		Dir: folder.StateDir(), Shard: 1, Replica: folder.Replica(), Restored: folder.Restored(), RingEvents: 1,
-		Fatal: func(error) {}, Log: slog.New(slog.DiscardHandler), // Open and the reads return the same error
+	err = readStopped(ctx, folder, func(s *store.Store) (err error) {
+		all, err = lastCommitsOf(s)
+		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	if _, err := s.Open(ctx.Done()); err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
+	return all, err
+}
+
+func lastCommitsOf(s *store.Store) (all []LastCommit, _ error) {
 	rows, release, err := s.Pin()
 	if err != nil {
 		return nil, err
@@ -59,8 +55,8 @@ func LastCommits(ctx context.Context, dataDir string) (all []LastCommit, err err
 }
 
 // Lacks reports whether the region has lost one of the commits of a former member. A commit that either side has compacted cannot be
-// compared, and counts as present.
-func (r *Region) Lacks(ctx context.Context, commits []LastCommit) (bool, error) {
+// compared. It counts as lost if the region has been restored since that member last ran, and otherwise as present.
+func (r *Region) Lacks(ctx context.Context, commits []LastCommit, restored bool) (bool, error) {
 	if _, err := r.Linearize(ctx); err != nil {
 		return false, err
 	}
@@ -79,7 +75,8 @@ func (r *Region) Lacks(ctx context.Context, commits []LastCommit) (bool, error) 
 			return false, err
 		}
 		bothKnown := c.Digest != nil && (own != nil || c.Revision >= sum.Compacted.Of(c.Shard))
-		if c.Revision > sum.Positions.Of(c.Shard) || bothKnown && !bytes.Equal(own, c.Digest) {
+		unproved := restored && !bothKnown && c.Revision > 0
+		if c.Revision > sum.Positions.Of(c.Shard) || bothKnown && !bytes.Equal(own, c.Digest) || unproved {
 			return true, nil
 		}
 	}

@@ -89,6 +89,11 @@ func (h *healing) nameLosses() error {
 		if err := h.loseAccessChanges(r); err != nil {
 			return err
 		}
+		if h.f.here.Identity.Group != nil { // it stores no data of the namespaces that have another home
+			_, own, err := namespaceNames(r, func(tenant, namespace uint32) bool { return !h.f.peers.Home(tenant, namespace, "").Here })
+			h.loseWrites(own, "has its keys, leases and secrets only in the group: any writes to them")
+			return err
+		}
 		alone, shared, err := namespaceNames(r, h.f.peers.StoredByGroup)
 		h.loseWrites(alone, "is not federated, so no other region has a copy: all writes")
 		// Nothing that is left shows whether there were such writes.
@@ -123,8 +128,8 @@ func (h *healing) loseWrites(namespaces []string, what string) {
 }
 
 // namespaceNames lists the namespaces that exist only in this region and the federated ones, as
-// tenant/namespace. It omits those that survive, of which this region has lost nothing.
-func namespaceNames(r state.Reader, survives func(tenant, namespace uint32) bool) (alone, shared []string, err error) {
+// tenant/namespace. It omits the federated ones that another store keeps.
+func namespaceNames(r state.Reader, elsewhere func(tenant, namespace uint32) bool) (alone, shared []string, err error) {
 	type id struct{ tenant, namespace uint32 }
 	federated := map[id]bool{}
 	if err := state.EachFederated(r, func(tenant, namespace uint32, _ *record.FederatedNamespace) error {
@@ -150,7 +155,7 @@ func namespaceNames(r state.Reader, survives func(tenant, namespace uint32) bool
 		switch {
 		case !federated[k]:
 			alone = append(alone, name)
-		case !survives(k.tenant, k.namespace):
+		case !elsewhere(k.tenant, k.namespace):
 			shared = append(shared, name)
 		}
 	}

@@ -49,8 +49,18 @@ func TestSurvival_RestoreNamesWhatTheBackupLacks(t *testing.T) {
 	dc1.succeeds(enableSurvival)
 	wait.For(t, time.Minute, "the region keeps only a mirror", func() bool { return dc1.secretValues() == 0 })
 	dc1.restoreAndUnfence(file)
-	dc1.shows(enableSurvival+" --dry-run", "its keys, secrets and logins are lost")
-	dc1.succeeds(enableSurvival)
+	const repair = "namespace federate default --tenant default --home dc1 --survive region"
+	for _, r := range all[:2] {
+		r.shows("secret get db --timeout 1s", `a backup that lacks namespace "default"`)
+		r.shows("federation status", repair)
+		r.shows("doctor", "namespace default/default is unavailable")
+		r.shows("region readiness", "of which the newest is ")
+		r.omits("federation status", "namespace default/first is unavailable")
+	}
+	dc1.omits("federation status --group", "is federated, but its keys")
+	dc1.shows(repair+" --dry-run", "its keys, secrets and logins are lost; look for its data in a later backup, or in the kept replicas")
+	dc1.succeeds(repair)
+	dc1.omits("federation status", "survival-forgotten")
 	dc1.shows("secret get db", "there is no secret")
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"supercluster/internal/testutil/testdev"
 	"supercluster/internal/testutil/wait"
+	server "supercluster/node"
 	"supercluster/region"
 )
 
@@ -150,18 +151,19 @@ func TestSurvival_FormerMemberKeepsLostWrites(t *testing.T) {
 	dc2.awaitLeft()
 }
 
-func TestSurvival_SecondRestoreKeepsTheFirstHistory(t *testing.T) {
+func TestSurvival_EachRestoreReportsTheReplicaWithItsLostWrites(t *testing.T) {
 	_, all := startGroupRegions(t, 3)
 	dc1 := all[0]
 	dc1.succeeds(enableSurvival)
 	dc1.putKey("k", "backed-up")
-	file := dc1.groupBackup("")
-	first := importOK(filepath.Glob(filepath.Join(dc1.Config.DataDir, "group", "*", "replica-*")))[0]
-	for range 2 {
-		dc1.putKey("k", "lost")
+	file, former := dc1.groupBackup(""), ""
+	for _, lost := range []string{"first", "second"} {
+		dc1.putKey("k", lost)
+		former = server.GroupReplica(*dc1.Config)
 		importOK(0, dc1.restoreGroup(file))
 		dc1.shows("kv get k", "backed-up")
+		all[1].shows("federation status", "--data-dir "+former+" ")
 	}
-	dc1.shows("federation status", first)
-	dc1.backUp(first)
+	importOK(0, dc1.restoreGroup(dc1.backUp(former)))
+	dc1.shows("kv get k", "second")
 }

@@ -7,106 +7,114 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/region"
+	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
-// This file decides which files of a group a server deletes. It never deletes a kept replica.
+// This file decides which files of a group a server deletes. One rule applies to every replica that no longer runs, whether a successor,
+// a restore or a change of the members has set it aside: it is deleted if the group has its last commits, and otherwise kept and reported.
 
-// removeReplaced deletes the replicas that a replica has replaced, once that has caught up.
-func (h *Host) removeReplaced(ctx context.Context, r *replica, f folder, created int64) error {
-	all, err := f.replicas()
-	for _, other := range all {
-		dir := f.replicaDir(other)
-		if other < created {
-			err = errors.Join(err, h.removeUnlessAhead(ctx, dir, r.store.Lacks))
-		}
-	}
-	return err
+// lacksFunc asks a group whether it has lost the last commits of a replica of a history.
+type lacksFunc func(ctx context.Context, history int64, commits []region.LastCommit) (bool, error)
+
+// lacks implements lacksFunc.
+func (r *replica) lacks(ctx context.Context, history int64, commits []region.LastCommit) (bool, error) {
+	return r.store.Lacks(ctx, commits, history != r.history)
 }
 
-// removeUnlessAhead deletes a replica, or keeps it if the group lacks its last commits. A replica that the group has removed while it
-// was away has never compared its log with that of the leader.
-func (h *Host) removeUnlessAhead(ctx context.Context, dir string, lacks func(context.Context, []region.LastCommit) (bool, error)) error {
-	if isKept(dir) {
-		return nil
+// reviewReplaced reviews the replicas that a replica has replaced, once that has caught up. It repeats that until it succeeds.
+func (h *Host) reviewReplaced(ctx context.Context, r *replica, created int64) {
+	replaced := func(other storedReplica) bool {
+		return other.history < r.history || other.history == r.history && other.created < created
 	}
-	commits, known := h.lastCommits.Load(dir)
-	if !known {
-		read, err := region.LastCommits(ctx, dir)
-		if err != nil && !fault.Is(err, fault.NotFound) && !fault.Is(err, fault.Corrupt) { // these have nothing that could be saved
-			return err
+	for pauses := (retry.Backoff{First: reviewEvery, Max: time.Hour}); ; {
+		err := h.review(ctx, h.folderOf(r.doc.GetId()), replaced, r.lacks)
+		if err == nil || !lifecycle.Sleep(ctx, pauses.Next()) {
+			return
 		}
-		commits, _ = h.lastCommits.LoadOrStore(dir, read)
+		h.cfg.Log.Warn("cannot compare an earlier replica with the group; retrying", "error", err)
 	}
-	lost := false
-	if last := commits.([]region.LastCommit); len(last) > 0 {
-		var err error
-		if lost, err = lacks(ctx, last); err != nil {
-			return err
-		}
-	}
-	h.lastCommits.Delete(dir)
-	if lost {
-		return h.keep(dir, lostWhileAway)
-	}
-	return os.RemoveAll(dir)
 }
 
-// removeAfterLeaving is removeReplaced for a group that this region has left.
+// removeAfterLeaving reviews all replicas of a group that this region has left.
 func (h *Host) removeAfterLeaving(ctx context.Context, group *pb.Region) error {
-	all, err := h.folderOf(group.GetId()).allReplicas()
-	lacks := func(ctx context.Context, commits []region.LastCommit) (bool, error) {
-		return h.groupLacks(ctx, group, commits)
+	lacks := func(ctx context.Context, history int64, commits []region.LastCommit) (bool, error) {
+		return h.groupLacks(ctx, group, question{History: history, Commits: commits})
 	}
-	for _, dir := range all {
-		err = errors.Join(err, h.removeUnlessAhead(ctx, dir, lacks))
+	return h.review(ctx, h.folderOf(group.GetId()), func(storedReplica) bool { return true }, lacks)
+}
+
+// review deletes or keeps each of some replicas.
+func (h *Host) review(ctx context.Context, f folder, selects func(storedReplica) bool, lacks lacksFunc) error {
+	latest, err := f.latestHistory()
+	if err != nil {
+		return err
+	}
+	all, err := f.allReplicas()
+	for _, s := range all {
+		if selects(s) && !isKept(s.dir) {
+			err = errors.Join(err, h.removeUnlessAhead(ctx, s, s.history < latest, lacks))
+		}
 	}
 	return err
+}
+
+// removeUnlessAhead deletes a replica, or keeps it if the group lacks its last commits. restored is set if a restore has set it aside.
+func (h *Host) removeUnlessAhead(ctx context.Context, s storedReplica, restored bool, lacks lacksFunc) error {
+	reason := lostWhileAway
+	if restored {
+		reason = lostByRestore
+	}
+	commits, known := h.lastCommits.Load(s.dir)
+	if !known {
+		read, err := region.LastCommits(ctx, s.dir)
+		switch {
+		case err == nil, fault.Is(err, fault.NotFound): // it has never run
+		case restored && ctx.Err() == nil: // nothing shows that the backup had its writes
+			return h.keep(s.dir, reason, 0)
+		case !fault.Is(err, fault.Corrupt): // a damaged one has nothing that could be saved
+			return err
+		}
+		commits, _ = h.lastCommits.LoadOrStore(s.dir, read)
+	}
+	last, lost := commits.([]region.LastCommit), false
+	if len(last) > 0 {
+		var err error
+		if lost, err = lacks(ctx, s.history, last); err != nil {
+			return err
+		}
+	}
+	h.lastCommits.Delete(s.dir)
+	if lost {
+		data := slices.IndexFunc(last, func(c region.LastCommit) bool { return c.Shard == record.ShardData })
+		return h.keep(s.dir, reason, last[data].Revision)
+	}
+	return os.RemoveAll(s.dir)
 }
 
 // groupLacks asks a group whether it has lost some commits. It is false if the region no longer shares a tenant with the group.
-func (h *Host) groupLacks(ctx context.Context, group *pb.Region, commits []region.LastCommit) (_ bool, err error) {
+func (h *Host) groupLacks(ctx context.Context, group *pb.Region, q question) (_ bool, err error) {
 	for _, share := range h.cfg.Federation.Homes().SharedTenants() {
 		tenant, _ := h.cfg.Views.View().Tenant(share.GetName())
 		if !h.cfg.Federation.SharedWith(idOf(group.GetId()), tenant.GetId()) {
 			continue
 		}
 		var payload []byte
-		if payload, err = h.askAsFormer(ctx, group, question{Tenant: share.GetName(), Commits: commits}); err == nil {
+		q.Tenant = share.GetName()
+		if payload, err = h.askAsFormer(ctx, group, q); err == nil {
 			var answer report
 			err = json.Unmarshal(payload, &answer)
 			return answer.Lacks, err
 		}
 	}
 	return false, err
-}
-
-// keepOldHistories marks the replicas of the histories before the previous one. They may have writes that a restore has lost, and
-// would otherwise pile up unnoticed.
-func (h *Host) keepOldHistories(f folder) error {
-	all, err := f.numbered(historyPrefix)
-	hasPrevious := false
-	for _, number := range slices.Backward(slices.Insert(all, 0, 0)[:len(all)]) {
-		replicas, failed := f.history(number).replicas()
-		err = errors.Join(err, failed)
-		older := hasPrevious
-		for _, created := range replicas {
-			dir := f.history(number).replicaDir(created)
-			switch id, unreadable := region.StoredID(dir); {
-			case unreadable == nil && id == [16]byte{}: // it has never joined
-				err = errors.Join(err, os.RemoveAll(dir))
-			case older:
-				err = errors.Join(err, h.keep(dir, lostByRestore))
-			default:
-				hasPrevious = true
-			}
-		}
-	}
-	return err
 }
 
 // removeFolders deletes the files of the groups that this region has left, or has removed from its peers.

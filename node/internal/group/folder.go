@@ -56,15 +56,20 @@ func (f folder) latestHistory() (int64, error) {
 	return slices.Max(append(all, 0)), err
 }
 
-// allReplicas returns the data directories of all histories, by their times.
-func (f folder) allReplicas() (map[int64]string, error) {
+// storedReplica is the data directory of a replica.
+type storedReplica struct {
+	history, created int64
+	dir              string
+}
+
+// allReplicas returns the data directories of all histories, oldest first.
+func (f folder) allReplicas() (all []storedReplica, _ error) {
 	histories, err := f.numbered(historyPrefix)
-	all := map[int64]string{}
-	for _, number := range append(histories, 0) {
+	for _, number := range slices.Insert(histories, 0, 0) {
 		replicas, failed := f.history(number).replicas()
 		err = errors.Join(err, failed)
 		for _, created := range replicas {
-			all[created] = f.history(number).replicaDir(created)
+			all = append(all, storedReplica{number, created, f.history(number).replicaDir(created)})
 		}
 	}
 	return all, err

@@ -33,8 +33,9 @@ type question struct {
 	Home uint64 `json:"home,omitempty"`
 	// Follows is set by a region that begins or ceases to reject the namespace in favor of the one that is asked.
 	Follows *bool `json:"follows,omitempty"`
-	// Commits are the last ones of a replica that a former member is about to delete.
+	// Commits are the last ones of a replica that a former member is about to delete, and History is the number of its history.
 	Commits []region.LastCommit `json:"commits,omitempty"`
+	History int64               `json:"history,omitempty"`
 	// Access and Dependents are the calls of a former member. They have their own answers.
 	Access     json.RawMessage `json:"access,omitempty"`
 	Dependents *dependentsCall `json:"dependents,omitempty"`
@@ -264,7 +265,7 @@ func (r *replica) answer(ctx context.Context, from [16]byte, tenant uint32, payl
 		return nil, err
 	}
 	if len(q.Commits) > 0 {
-		lacks, err := r.store.Lacks(ctx, q.Commits)
+		lacks, err := r.lacks(ctx, q.History, q.Commits)
 		if err != nil {
 			return nil, err
 		}

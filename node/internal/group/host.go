@@ -273,6 +273,8 @@ func (h *Host) ServerFor(ns registry.NamespaceKey) (*server.Server, error) {
 		return nil, h.refuseOutside()
 	case api == nil:
 		return nil, errStopping
+	case !serves && r.hasForgotten(ns):
+		return nil, errForgotten(ns)
 	case !serves:
 		return nil, fault.Wrap(fault.Unavailable, record.ErrHeld,
 			"namespace %q is moving to or from the group; nothing was changed", ns.Namespace).

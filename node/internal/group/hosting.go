@@ -90,7 +90,7 @@ func (h *Host) resume(ctx context.Context, doc *pb.Region, t transport, founds b
 		err = h.run(ctx, doc, t, created, founds && len(all) == 0 && t.history.number == 0)
 	}
 	if errors.Is(err, node.ErrOthersRolledBack) {
-		if err := h.keep(f.replicaDir(created), lostByRollback); err != nil {
+		if err := h.keep(f.replicaDir(created), lostByRollback, 0); err != nil {
 			return fault.Wrap(fault.Unavailable, err, "cannot mark the replica as kept")
 		}
 	}
@@ -171,11 +171,7 @@ func (h *Host) run(ctx context.Context, doc *pb.Region, t transport, created int
 	h.replica.Store(r)
 	defer h.replica.Store(nil)
 	h.noteFailure(ctx, nil)
-	caughtUp := func() {
-		if err := errors.Join(h.removeReplaced(ctx, r, f, created), h.keepOldHistories(h.folderOf(doc.GetId()))); err != nil {
-			h.cfg.Log.Warn("cannot delete the files of an earlier replica of the group", "error", err)
-		}
-	}
+	caughtUp := func() { watching.Go(func() { h.reviewReplaced(ctx, r, created) }) }
 	return (&lifecycle.Group{Log: h.cfg.Log, OnReady: caughtUp}).Run(ctx, r.parts...)
 }
 

@@ -33,10 +33,12 @@ const (
 	lostByRestore  = "the group was restored from a backup"
 )
 
-// keptReplica is the content of the group's record of a kept replica. The file in its directory has only the time and the reason.
+// keptReplica is the content of the group's record of a kept replica. The file in its directory has only the time, the reason and the revision.
 type keptReplica struct {
 	Since  time.Time `json:"since"`
 	Reason string    `json:"reason"`
+	// Revision is the last one of its data, or 0 if that is unknown.
+	Revision uint64 `json:"revision,omitempty"`
 	// Region is the ID of the server's region.
 	Region string `json:"region,omitempty"`
 	Node   string `json:"node,omitempty"`
@@ -57,11 +59,11 @@ func isKept(dir string) bool {
 }
 
 // keep marks the directory of a replica.
-func (h *Host) keep(dir, reason string) error {
+func (h *Host) keep(dir, reason string, revision uint64) error {
 	if isKept(dir) {
 		return nil
 	}
-	data, err := json.Marshal(keptReplica{Since: time.Now().UTC(), Reason: reason})
+	data, err := json.Marshal(keptReplica{Since: time.Now().UTC(), Reason: reason, Revision: revision})
 	if err != nil {
 		return err
 	}
@@ -81,21 +83,21 @@ func (h *Host) findKept() {
 	all := keptSet{}
 	entries, _ := os.ReadDir(h.cfg.Dir) // most servers have no such directory
 	for _, e := range entries {
-		dirs, err := h.folderOf(e.Name()).allReplicas()
+		replicas, err := h.folderOf(e.Name()).allReplicas()
 		if err != nil {
 			h.cfg.Log.Warn("cannot list the replicas of a group", "group", e.Name(), "error", err)
 		}
-		for id, dir := range dirs {
-			if !isKept(dir) {
+		for _, s := range replicas {
+			if !isKept(s.dir) {
 				continue
 			}
 			var k keptReplica
-			data, err := os.ReadFile(filepath.Join(dir, node.KeptName))
+			data, err := os.ReadFile(filepath.Join(s.dir, node.KeptName))
 			if err != nil || json.Unmarshal(data, &k) != nil {
 				k.Reason = "the reason is unknown, because " + node.KeptName + " is damaged"
 			}
-			k.Region, k.Node, k.Dir = h.self, h.cfg.Node, dir
-			all[id] = k
+			k.Region, k.Node, k.Dir = h.self, h.cfg.Node, s.dir
+			all[s.created] = k
 		}
 	}
 	h.kept.Store(&all)
@@ -110,20 +112,24 @@ func (h *Host) allKept() keptSet {
 	return all
 }
 
-// keptProblems reports each kept replica until an operator has destroyed it.
+// keptProblems reports each kept replica until an operator has destroyed it. The newest comes first.
 func (h *Host) keptProblems() (problems []*pb.FederationProblem) {
 	all := h.allKept()
-	for _, id := range slices.Sorted(maps.Keys(all)) {
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(all))) {
 		k := all[id]
 		if k.Destroyed {
 			continue
 		}
+		upTo := ""
+		if k.Revision > 0 {
+			upTo = fmt.Sprintf(", up to revision %d,", k.Revision)
+		}
 		problems = append(problems, &pb.FederationProblem{
 			Code: "survival-lost-writes", Region: h.name(k.Region),
 			Summary: fmt.Sprintf("the surviving namespaces may have lost acknowledged writes, including locks and revocations: %s; "+
-				"server %s of region %s has kept them since %s; first save them on that server, with its configuration as FILE, "+
+				"server %s of region %s has kept them%s since %s; first save them on that server, with its configuration as FILE, "+
 				"and review them; only then run `supercluster federation replica destroy %d`",
-				k.Reason, k.Node, h.name(k.Region), k.Since.Format(time.RFC3339), id),
+				k.Reason, k.Node, h.name(k.Region), upTo, k.Since.Format(time.RFC3339), id),
 			Command: "supercluster backup create --level local --data-dir " + k.Dir + " --config FILE --out lost-writes",
 		})
 	}

@@ -31,8 +31,8 @@ const (
 )
 
 // Restore makes a server the only founder of a new history of its group. dir is Config.Dir, and host the ID of the
-// server's region. read chooses the backup, as for a region. Earlier replicas are left in place. A server that is running
-// notices the new history by itself.
+// server's region. read chooses the backup, as for a region. Earlier replicas are left in place for the server
+// to review. If that is running, it notices the new history by itself.
 func Restore(dir, server string, host [16]byte, read func(region.RestoreConfig) (region.Restored, error)) (region.Restored, error) {
 	f, id, err := onlyIdentity(dir)
 	if err != nil {
@@ -65,6 +65,21 @@ func Restore(dir, server string, host [16]byte, read func(region.RestoreConfig) 
 		return restored, err
 	}
 	return restored, f.sync()
+}
+
+// NewestReplica returns the data directory of the last replica that has joined the group, which Restore sets aside, or "".
+func NewestReplica(dir string) string {
+	f, _, err := onlyIdentity(dir)
+	if err != nil { // Restore reports that
+		return ""
+	}
+	all, _ := f.allReplicas() // the server reports those that it cannot list
+	for _, s := range slices.Backward(all) {
+		if id, err := region.StoredID(s.dir); err != nil || id != [16]byte{} {
+			return s.dir
+		}
+	}
+	return ""
 }
 
 // lockForRestore excludes other restores, and users whose files the server could not use.

@@ -92,6 +92,9 @@ func (h *Host) Problems() (all []*pb.FederationProblem) {
 	if r := h.replica.Load(); r != nil && status.GetAvailable() && registry.HoldsKeys(r.members(), h.self) && r.ring.LocksData() {
 		add("survival-sealed", "", "this server cannot decrypt the secrets of the surviving namespaces: %s", errLostRoot.Text())
 	}
+	if r := h.replica.Load(); r != nil && status.GetAvailable() {
+		all = append(all, r.forgottenProblems()...)
+	}
 	if status.GetWaiting() != "" {
 		add("survival-waiting", "", "the members of the group are changing: %s", status.GetWaiting())
 	}

@@ -162,7 +162,7 @@ func (c *command) chooseSource(answers map[string]report, group *pb.Group) error
 	}
 	if answers[c.source].Mirrored && c.groupDocument(c.home.Region) != nil {
 		p.Warnings = append(p.Warnings, "the group was restored from a backup that lacks this namespace, "+
-			"so its keys, secrets and logins are lost; only a later backup has them")
+			"so its keys, secrets and logins are lost; "+c.whereLostDataIs())
 	}
 	return nil
 }
