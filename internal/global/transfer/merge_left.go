@@ -90,7 +90,8 @@ func (o *Offer) findDeleted(r *Result, page Merged, call func(m Merge, done int)
 				r.deleted.add(c.Shown)
 			}
 		}
-		if seen += len(page.Left); !page.More || len(page.Left) == 0 {
+		seen += len(page.Left)
+		if !page.More || len(page.Left) == 0 {
 			break
 		}
 	}

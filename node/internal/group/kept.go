@@ -33,7 +33,7 @@ const (
 	lostByRestore  = "the group was restored from a backup"
 )
 
-// keptReplica is the content of the group's record of a kept replica. The file in its directory has only the time, the reason and the revision.
+// keptReplica is the content of the group's record of a kept replica. The file in its directory has only the first three fields.
 type keptReplica struct {
 	Since  time.Time `json:"since"`
 	Reason string    `json:"reason"`
