@@ -57,7 +57,7 @@ func (s *Service) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.
 		if err := checkRemoved(d, removed, req.GetMergeInactive()); err != nil {
 			return err
 		}
-		kept := keptExpiry(d.Secret, d.Now)
+		kept := d.KeptExpiry(secretspec.Version(d.Secret, 0))
 		if err := updateSettings(ctx, d, req, w); err != nil {
 			return err
 		}
@@ -180,16 +180,6 @@ func checkRemoved(d *store.Draft, names []string, inactive bool) error {
 		}
 	}
 	return nil
-}
-
-// keptExpiry returns the expiry that a merge takes from the current version, or nil. One that the TTL
-// of the secret has set starts again with each version, like Vault's delete_version_after.
-func keptExpiry(m *pb.Secret, now time.Time) *timestamppb.Timestamp {
-	v := secretspec.Version(m, 0)
-	if secretspec.ExpiresFromTTL(m, v) || !v.GetExpires().AsTime().After(now) {
-		return nil
-	}
-	return v.GetExpires()
 }
 
 // mergeBase returns the value whose fields a merge keeps.

@@ -90,35 +90,40 @@ func withDeletedVersions(err error, deleted []uint64) error {
 	return err
 }
 
-// RollbackSecret writes the value of an earlier version as a new version, with its expiry unless that
-// has passed or came from the TTL of the secret.
+// RollbackSecret writes the value of an earlier version as a new version, which also expires if that one did.
 func (s *Service) RollbackSecret(ctx context.Context, req *pb.RollbackSecretRequest) (*pb.RollbackSecretResponse, error) {
+	from := req.GetVersion()
 	header, m, err := s.update(ctx, access.VerbPut, req, func(d *store.Draft, _ registry.Write) error {
 		if err := cmp.Or(existing(d), mayAddVersion(d, req.ExpectVersion)); err != nil {
 			return err
 		}
-		from := cmp.Or(req.GetVersion(), max(d.Secret.GetStatus().GetVersion(), 1)-1)
+		from = cmp.Or(req.GetVersion(), secretspec.Before(d.Secret, d.Secret.GetStatus().GetVersion()))
 		if from == 0 {
 			return fault.New(fault.NotFound, "secret %q has no earlier version", d.Secret.GetName())
 		}
-		if err := secretspec.CheckRollback(d.Secret, secretspec.Version(d.Secret, from), d.Now); err != nil {
+		restored := secretspec.Version(d.Secret, from)
+		if err := secretspec.CheckRollback(d.Secret, restored, d.Now); err != nil {
 			return err
 		}
 		value, err := d.Value(ctx, from)
 		if err != nil {
 			return err
 		}
-		restored := secretspec.Version(d.Secret, from)
 		v, err := d.AddWritten(ctx, value, restored)
-		if err == nil && restored.GetExpires().AsTime().After(d.Now) && !secretspec.ExpiresFromTTL(d.Secret, restored) {
-			d.SetExpiry(v, restored.GetExpires(), false)
+		if err != nil {
+			return err
 		}
-		return err
+		if kept := d.KeptExpiry(restored); kept != nil {
+			d.SetExpiry(v, kept, false)
+		}
+		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	from := cmp.Or(req.GetVersion(), m.GetStatus().GetVersion()-2) // also for a repeated request
+	if from == 0 { // the request was repeated, so the function above did not run
+		from = secretspec.Before(m, secretspec.Before(m, m.GetStatus().GetVersion()))
+	}
 	return &pb.RollbackSecretResponse{Header: header, Secret: m, FromVersion: from}, nil
 }
 

@@ -31,6 +31,16 @@ func Version(m *pb.Secret, number uint64) *pb.SecretVersion {
 	return all[i]
 }
 
+// Before returns the number of the version that was written before another, or 0. Numbers are not consecutive after a restore.
+func Before(m *pb.Secret, number uint64) uint64 {
+	for _, v := range slices.Backward(m.GetStatus().GetVersions()) {
+		if v.GetVersion() < number {
+			return v.GetVersion()
+		}
+	}
+	return 0
+}
+
 // State returns the state of a version at a time. The stored state lags behind an expiry.
 func State(v *pb.SecretVersion, now time.Time) string {
 	if v.GetState() == Active && v.GetExpires() != nil && !now.Before(v.GetExpires().AsTime()) {

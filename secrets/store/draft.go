@@ -156,17 +156,38 @@ func (d *Draft) Destroy(v *pb.SecretVersion) {
 }
 
 // Undelete makes a deleted or expired version active. An expiry that has passed, or that came from the
-// secret's TTL, starts again with the present TTL or is removed.
+// secret's TTL, starts again.
 func (d *Draft) Undelete(v *pb.SecretVersion) error {
 	if v.GetState() == secretspec.Destroyed {
 		return fault.New(fault.Conflict, "version %d of secret %q is destroyed, so it cannot be restored", v.GetVersion(), d.Secret.GetName())
 	}
 	restart := v.GetState() == secretspec.Deleted && secretspec.ExpiresFromTTL(d.Secret, v)
 	v.State, v.Deleted = secretspec.Active, nil
-	if restart || secretspec.State(v, d.Now) == secretspec.Expired {
-		d.startTTL(v)
+	if !restart && secretspec.State(v, d.Now) != secretspec.Expired {
+		return nil
 	}
+	if kept := d.KeptExpiry(v); kept != nil {
+		d.SetExpiry(v, kept, false)
+		return nil
+	}
+	d.startTTL(v)
 	return nil
+}
+
+// KeptExpiry returns the time at which the value of a version expires if it is merged, rolled back to or undeleted. It returns
+// nil if the TTL of the secret decides, which starts again each time, like Vault's delete_version_after. An expiry that the
+// writer chose is never dropped: if it has passed and the secret has no TTL, the value gets the same lifetime again.
+func (d *Draft) KeptExpiry(v *pb.SecretVersion) *timestamppb.Timestamp {
+	switch expires := v.GetExpires(); {
+	case expires == nil || secretspec.ExpiresFromTTL(d.Secret, v):
+		return nil
+	case expires.AsTime().After(d.Now):
+		return expires
+	case d.through.lifetime(d.Secret) > 0:
+		return nil
+	default:
+		return timestamppb.New(d.Now.Add(expires.AsTime().Sub(v.GetCreated().AsTime())))
+	}
 }
 
 // startTTL makes a version expire after the TTL of the secret or its mount, or never if they have none.

@@ -53,7 +53,11 @@ func (s secretCLI) testExpiry(t *testing.T) {
 	s.says(t, "secret rollback ends 1", 0, "as version 5, expires 2099")
 	s.says(t, "secret put ends a=3 --ttl 1s", 0, "version 6")
 	s.eventuallySays(t, "secret get ends --field a", "is expired")
-	s.says(t, "secret rollback ends 6", 0, "as version 7, which does not expire, although version 6 expired")
+	s.says(t, "secret rollback ends 6", 0, "as version 7, expires 20")
+	s.eventuallySays(t, "secret get ends --field a", "is expired")
+	s.says(t, "secret put ends b=1 --merge-inactive", 0, "version 8, expires 20")
+	s.says(t, "secret undelete ends --version 6", 0, "version 6 restored")
+	s.eventuallySays(t, "secret get ends --version 6 --field a", "is expired")
 
 	s.must(t, "kind: secret\nname: ends\nttl: 1h\n", "apply", "-f", "-")
 	expiry := func(args ...string) string {

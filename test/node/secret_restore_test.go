@@ -110,6 +110,9 @@ func TestSecretRegions_Restore(t *testing.T) {
 	dc1.put("newer", "four")
 	dc2.reads("newer", 0, "four")
 	dc2.reads("newer", 1, "is destroyed")
+	dc1.put("same", "three") // its number skips those that the backup may lack
+	dc1.run("secret rollback same")
+	dc1.reads("same", 0, "two")
 	dc1.run("secret put destroyed --regions=")
 	for _, name := range []string{"cleared", "newer", "destroyed", "same", "added", "fenced"} {
 		if problem := dc1.secret(name).GetStatus().GetRestoreProblem(); problem != "" {
