@@ -55,6 +55,7 @@ func (c *copier) copy(ctx context.Context) (err error) {
 		c.item.Result = Unchanged
 		return nil
 	}
+	c.noteWithdrawn()
 	missing, err := c.plan(ctx)
 	if err != nil || c.item.Result != "" {
 		return err

@@ -140,3 +140,38 @@ func (c *copier) noteEarlierVersions() {
 		c.item.note("versions before %d were left out, because a later one was imported first", first.number)
 	}
 }
+
+// noteWithdrawn reports the versions that an import has copied and that are still readable here, although they have since been
+// deleted or destroyed in Vault. A leaked value that is destroyed during a migration must not go unnoticed.
+func (c *copier) noteWithdrawn() {
+	now := time.Now()
+	var readable []uint64
+	for _, local := range c.local.GetStatus().GetVersions() {
+		o := parseOrigin(local.GetMessage())
+		if o.path != c.path() || o.accessor != c.mount.Accessor || secretspec.State(local, now) != secretspec.Active {
+			continue
+		}
+		if c.withdrew(o, now) {
+			readable = append(readable, local.GetVersion())
+		}
+	}
+	if len(readable) > 0 {
+		c.item.differs = true
+		c.item.note("deleted or destroyed in Vault, but readable here until you run `secret delete` or `secret destroy` with --version %s",
+			secretspec.JoinVersions(readable))
+	}
+}
+
+// withdrew reports whether an earlier version was deleted or destroyed in Vault, by itself or with a secret that was then created
+// again. A version that exceeded max_versions does not count, and planUnreadable reports the current one.
+func (c *copier) withdrew(o origin, now time.Time) bool {
+	if o.number == 0 || len(c.versions) == 0 {
+		return false
+	}
+	current := c.versions[len(c.versions)-1]
+	i := slices.IndexFunc(c.versions, func(v version) bool { return v.Number == o.number })
+	if i < 0 {
+		return o.number > current.Number
+	}
+	return !o.is(c.versions[i]) || !o.is(current) && c.versions[i].state(now) != secretspec.Active
+}

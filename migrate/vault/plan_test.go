@@ -2,6 +2,7 @@ package vault
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -61,6 +62,31 @@ func TestPlan(t *testing.T) {
 		}
 		if len(missing) != test.writes || c.item.Result != test.result {
 			t.Errorf("%s: %d versions, %+v (error %v)", name, len(missing), c.item, err)
+		}
+	}
+}
+
+func TestNoteWithdrawn(t *testing.T) {
+	const first = "imported from Vault: kv/db (mount a, version 1 of 1970-01-01T00:00:01Z)"
+	for name, test := range map[string]struct {
+		message, state     string
+		destroyed, differs bool
+	}{
+		"readable in both":   {first, secretspec.Active, false, false},
+		"destroyed in Vault": {first, secretspec.Active, true, true},
+		"destroyed in both":  {first, secretspec.Destroyed, true, false},
+		"created again":      {strings.Replace(first, "01Z", "09Z", 1), secretspec.Active, false, true},
+		"written here":       {"", secretspec.Active, true, false},
+	} {
+		here := []*pb.SecretVersion{{Version: 7, State: test.state, Message: test.message}}
+		c := &copier{
+			entry: entry{&mount{Path: "kv/", Accessor: "a"}, "db"}, item: &Item{Result: Unchanged},
+			versions: []version{{Number: 1, Created: time.Unix(1, 0), Destroyed: test.destroyed}, {Number: 2, Created: time.Unix(2, 0)}},
+			local:    &pb.Secret{Status: &pb.SecretStatus{Version: 7, Versions: here}},
+		}
+		c.noteWithdrawn()
+		if c.item.isDifference() != test.differs || strings.HasSuffix(c.item.Reason, "--version 7") != test.differs {
+			t.Errorf("%s: %+v", name, c.item)
 		}
 	}
 }

@@ -57,7 +57,7 @@ type Item struct {
 	// Access is set for a role.
 	Access *Access `json:"access,omitempty"`
 
-	// differs is set if a skipped item is not the same on both sides.
+	// differs is set if an item that an import leaves alone is not the same on both sides.
 	differs bool
 	// notice ends the reason. It says what the import has done to a role that gains access, or what follows from leaving a key.
 	notice string

@@ -25,6 +25,8 @@ func (i *Item) isDifference() bool {
 	switch i.Result {
 	case Copied:
 		return true
+	case Unchanged:
+		return i.differs
 	case Failed:
 		return fault.Is(i.err, fault.Exists) || fault.Is(i.err, fault.Conflict) || i.Access != nil && len(i.Access.Gains) > 0
 	case Skipped:
