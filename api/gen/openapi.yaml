@@ -433,6 +433,14 @@ paths:
                 - BackupService
             description: ListScheduleStatus returns the status of each schedule, as reported by the leader.
             operationId: BackupService_ListScheduleStatus
+            parameters:
+                - name: verify
+                  in: query
+                  description: |-
+                    Makes the leader check now that each location still has the files of the newest chain. If it
+                     does not, a new chain starts.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -18224,6 +18232,9 @@ components:
                     description: |-
                         The schedule's backups of the group that stores the surviving namespaces. Absent if there are
                          none. `problems` and `state` above cover them too.
+                verifying:
+                    type: boolean
+                    description: True until the check that `verify` has requested has passed.
             description: ScheduleStatus describes the backups that a schedule has stored and verified.
         Schema:
             type: object

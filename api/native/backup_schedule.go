@@ -17,6 +17,8 @@ import (
 // Schedules runs backup schedules. Package region/schedule implements it.
 type Schedules interface {
 	Status(ctx context.Context) (*pb.ListScheduleStatusResponse, error)
+	// Verify is Status, but also starts a check that the files are still there.
+	Verify(ctx context.Context) (*pb.ListScheduleStatusResponse, error)
 	// Probe reports why this node cannot use the folder or bucket of a schedule.
 	Probe(ctx context.Context, s *pb.BackupSchedule) error
 }
@@ -26,12 +28,15 @@ type backupService struct {
 	api *API
 }
 
-func (b backupService) ListScheduleStatus(ctx context.Context, _ *pb.ListScheduleStatusRequest) (*pb.ListScheduleStatusResponse, error) {
+func (b backupService) ListScheduleStatus(ctx context.Context, req *pb.ListScheduleStatusRequest) (*pb.ListScheduleStatusResponse, error) {
 	if err := core.CallFrom(ctx).Decide(access.Request{Verb: access.VerbGet, Kind: access.KindCluster}); err != nil {
 		return nil, err
 	}
 	if b.api.cfg.Schedules == nil {
 		return &pb.ListScheduleStatusResponse{}, nil
+	}
+	if req.GetVerify() {
+		return b.api.cfg.Schedules.Verify(ctx)
 	}
 	return b.api.cfg.Schedules.Status(ctx)
 }

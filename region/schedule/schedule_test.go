@@ -134,6 +134,22 @@ func TestSchedule_LostFile(t *testing.T) {
 }
 
 // TestSchedule_Outage: writes go on. After a short outage the chain continues, after one that overflows the tail a new one begins.
+func TestVerify_FindsALossBeforeTheNextAudit(t *testing.T) {
+	s := newScene(t, time.Hour, time.Hour)
+	lost := s.files()[0]
+	must(0, s.archive.Remove(t.Context(), lost))
+	verifying := func(request string) bool {
+		status := &pb.ListScheduleStatusResponse{}
+		must(0, proto.Unmarshal(must(s.runner.HandleStatus(t.Context(), "n1", []byte(request))), status))
+		return status.GetSchedules()[0].GetVerifying()
+	}
+	verifying(verifyRequest)
+	s.await("the audit", func() bool { return !verifying("") })
+	if files := s.files(); len(files) != 1 || files[0].Chain == lost.Chain {
+		t.Errorf("after the loss of %+v: %+v", lost, files)
+	}
+}
+
 func TestSchedule_Outage(t *testing.T) {
 	s := newScene(t, time.Hour, tick)
 	chain := s.files()[0].Chain

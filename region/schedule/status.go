@@ -25,6 +25,9 @@ const (
 	MethodStatus = noderpc.ScheduleStatus
 )
 
+// verifyRequest is the payload of MethodStatus for Verify.
+const verifyRequest = "verify"
+
 // askLimit bounds a question to another node, probeLimit one to an archive on behalf of a caller, and groupLimit one
 // to the group.
 const (
@@ -92,13 +95,22 @@ func (r *Runner) HandleSees(ctx context.Context, _ string, name []byte) ([]byte,
 
 // Status asks the leader how far each schedule is.
 func (r *Runner) Status(ctx context.Context) (*pb.ListScheduleStatusResponse, error) {
+	return r.ask(ctx, nil)
+}
+
+// Verify is Status, but also starts an audit of each archive.
+func (r *Runner) Verify(ctx context.Context) (*pb.ListScheduleStatusResponse, error) {
+	return r.ask(ctx, []byte(verifyRequest))
+}
+
+func (r *Runner) ask(ctx context.Context, request []byte) (*pb.ListScheduleStatusResponse, error) {
 	leader := r.cfg.Region.Leader()
 	if leader == "" {
 		return nil, fault.New(fault.Unavailable, "the region has no leader, so no backups are being created").WithHint("see `supercluster members`")
 	}
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
-	answer, err := r.cfg.Region.Call(ctx, leader, MethodStatus, nil)
+	answer, err := r.cfg.Region.Call(ctx, leader, MethodStatus, request)
 	if err != nil {
 		return nil, err
 	}
@@ -106,8 +118,8 @@ func (r *Runner) Status(ctx context.Context) (*pb.ListScheduleStatusResponse, er
 	return resp, proto.Unmarshal(answer, resp)
 }
 
-// HandleStatus answers Status on the leader.
-func (r *Runner) HandleStatus(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+// HandleStatus answers Status and Verify on the leader.
+func (r *Runner) HandleStatus(ctx context.Context, _ string, request []byte) ([]byte, error) {
 	at, err := r.cfg.Region.Linearize(ctx)
 	if err != nil {
 		return nil, err
@@ -117,6 +129,11 @@ func (r *Runner) HandleStatus(ctx context.Context, _ string, _ []byte) ([]byte, 
 		return nil, err
 	}
 	resp, workers := &pb.ListScheduleStatusResponse{Node: r.cfg.Node, Revision: at.Data, SystemRevision: at.System}, r.running()
+	if string(request) == verifyRequest {
+		for _, w := range workers {
+			w.update(func(p *progress) { p.asked++ })
+		}
+	}
 	group, groupErr := r.group()
 	if group != nil && len(all) > 0 {
 		resp.GroupRevision, groupErr = revisionOf(ctx, group)
@@ -179,6 +196,7 @@ func statusOf(s *pb.BackupSchedule, workers map[job]*worker, hasGroup bool, grou
 func (p progress) status(s *pb.BackupSchedule) *pb.ScheduleStatus {
 	out := &pb.ScheduleStatus{
 		Name: s.GetName(), To: s.GetTo(), State: "starting", Size: uint64(p.full.Size), Revision: max(p.end.Revision, p.full.Revision), SystemRevision: p.system,
+		Verifying: p.asked != p.answered,
 	}
 	if !p.full.Time.IsZero() {
 		out.LastFull, out.CoveredUntil = timestamppb.New(p.full.Time), timestamppb.New(p.covered)

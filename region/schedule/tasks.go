@@ -265,7 +265,7 @@ func (w *worker) audit(ctx context.Context, a *archive.Archive) error {
 	if err := cmp.Or(w.shared(ctx, p.full), w.prune(ctx, a, files, p.full)); err != nil {
 		return err
 	}
-	w.update(func(now *progress) { now.audited = p.full })
+	w.update(func(now *progress) { now.audited, now.answered = p.full, p.asked })
 	return nil
 }
 

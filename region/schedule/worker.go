@@ -63,7 +63,10 @@ type progress struct {
 	// began is when the worker started.
 	began time.Time
 	// audited is the newest full backup at the time of the last audit.
-	audited  archive.File
+	audited archive.File
+	// asked counts the audits that callers have requested, and answered is the count at the start of the last one that passed.
+	asked, answered uint64
+
 	problems [tasks]string
 	// warning is the last one of the archive.
 	warning string
@@ -115,7 +118,7 @@ func (w *worker) run(ctx context.Context) {
 	}
 	all.Go(func() {
 		w.repeat(ctx, taskAudit, w.audit, func(p progress, since time.Duration) bool {
-			return p.chained && (since >= audit || p.audited != p.full)
+			return p.chained && (since >= audit || p.audited != p.full || p.asked != p.answered)
 		})
 	})
 	// Abs: a backup from a clock that was far ahead must not suspend the schedule.

@@ -176,7 +176,10 @@ func (x *BackupSchedule) GetMeta() *Meta {
 }
 
 type ListScheduleStatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Makes the leader check now that each location still has the files of the newest chain. If it
+	// does not, a new chain starts.
+	Verify        bool `protobuf:"varint,1,opt,name=verify,proto3" json:"verify,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -209,6 +212,13 @@ func (x *ListScheduleStatusRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListScheduleStatusRequest.ProtoReflect.Descriptor instead.
 func (*ListScheduleStatusRequest) Descriptor() ([]byte, []int) {
 	return file_supercluster_v1_backup_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ListScheduleStatusRequest) GetVerify() bool {
+	if x != nil {
+		return x.Verify
+	}
+	return false
 }
 
 type ListScheduleStatusResponse struct {
@@ -314,7 +324,9 @@ type ScheduleStatus struct {
 	Warnings []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The schedule's backups of the group that stores the surviving namespaces. Absent if there are
 	// none. `problems` and `state` above cover them too.
-	Group         *ScheduleStatus `protobuf:"bytes,11,opt,name=group,proto3" json:"group,omitempty"`
+	Group *ScheduleStatus `protobuf:"bytes,11,opt,name=group,proto3" json:"group,omitempty"`
+	// True until the check that `verify` has requested has passed.
+	Verifying     bool `protobuf:"varint,12,opt,name=verifying,proto3" json:"verifying,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +438,13 @@ func (x *ScheduleStatus) GetGroup() *ScheduleStatus {
 	return nil
 }
 
+func (x *ScheduleStatus) GetVerifying() bool {
+	if x != nil {
+		return x.Verifying
+	}
+	return false
+}
+
 var File_supercluster_v1_backup_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_backup_proto_rawDesc = "" +
@@ -443,14 +462,15 @@ const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"\aprofile\x18\a \x01(\tR\aprofile\x12\x16\n" +
 	"\x06paused\x18\b \x01(\bR\x06paused\x12\x1c\n" +
 	"\tplaintext\x18\t \x01(\bR\tplaintext\x12)\n" +
-	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"\x1b\n" +
-	"\x19ListScheduleStatusRequest\"\xdb\x01\n" +
+	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"3\n" +
+	"\x19ListScheduleStatusRequest\x12\x16\n" +
+	"\x06verify\x18\x01 \x01(\bR\x06verify\"\xdb\x01\n" +
 	"\x1aListScheduleStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12=\n" +
 	"\tschedules\x18\x02 \x03(\v2\x1f.supercluster.v1.ScheduleStatusR\tschedules\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12'\n" +
 	"\x0fsystem_revision\x18\x04 \x01(\x04R\x0esystemRevision\x12%\n" +
-	"\x0egroup_revision\x18\x05 \x01(\x04R\rgroupRevision\"\x8c\x03\n" +
+	"\x0egroup_revision\x18\x05 \x01(\x04R\rgroupRevision\"\xaa\x03\n" +
 	"\x0eScheduleStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
@@ -463,7 +483,8 @@ const file_supercluster_v1_backup_proto_rawDesc = "" +
 	"\x0fsystem_revision\x18\t \x01(\x04R\x0esystemRevision\x12\x1a\n" +
 	"\bwarnings\x18\n" +
 	" \x03(\tR\bwarnings\x125\n" +
-	"\x05group\x18\v \x01(\v2\x1f.supercluster.v1.ScheduleStatusR\x05group2\x9e\x01\n" +
+	"\x05group\x18\v \x01(\v2\x1f.supercluster.v1.ScheduleStatusR\x05group\x12\x1c\n" +
+	"\tverifying\x18\f \x01(\bR\tverifying2\x9e\x01\n" +
 	"\rBackupService\x12\x8c\x01\n" +
 	"\x12ListScheduleStatus\x12*.supercluster.v1.ListScheduleStatusRequest\x1a+.supercluster.v1.ListScheduleStatusResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/backup-statusB\xb4\x01\n" +
 	"\x13com.supercluster.v1B\vBackupProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"

@@ -26,8 +26,8 @@ type BackupLocation struct {
 	Archive   *archive.Archive
 	Scheduled []archive.File
 	Singles   []SingleBackup
-	// Missing has the positions of the schedules whose newest file is not in Scheduled.
-	Missing []archive.Position
+	// Positions name the newest file of each schedule. Missing has those whose file is not in Scheduled.
+	Positions, Missing []archive.Position
 }
 
 // SingleBackup is a file that is restored by itself.
@@ -95,10 +95,9 @@ func (s *BackupSource) list(ctx context.Context, target string) (*BackupLocation
 		return nil, err
 	}
 	at := &BackupLocation{Target: target, Archive: a, Scheduled: scheduled}
-	var positions []archive.Position
 	for _, e := range other {
 		if p, ok := e.Position(); ok {
-			positions = append(positions, p)
+			at.Positions = append(at.Positions, p)
 			continue
 		}
 		// Other objects are left out, since looking at one costs requests.
@@ -106,7 +105,7 @@ func (s *BackupSource) list(ctx context.Context, target string) (*BackupLocation
 			at.Singles = append(at.Singles, s.entry(ctx, at, e))
 		}
 	}
-	at.Missing = archive.Missing(positions, scheduled)
+	at.Missing = archive.Missing(at.Positions, scheduled)
 	return at, nil
 }
 

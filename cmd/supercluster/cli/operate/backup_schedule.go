@@ -44,7 +44,8 @@ func awaitSchedules(ctx context.Context, a *cli.App, c *cli.Client, wait time.Du
 	defer cancel()
 	var present *pb.ListScheduleStatusResponse
 	for ; ; time.Sleep(100 * time.Millisecond) {
-		r, err = pb.NewBackupServiceClient(c.Conn).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
+		request := &pb.ListScheduleStatusRequest{Verify: wait > 0 && present == nil}
+		r, err = pb.NewBackupServiceClient(c.Conn).ListScheduleStatus(ctx, request)
 		if fault.Is(err, fault.Unavailable) && ctx.Err() == nil && time.Now().Before(end) {
 			continue // a server restarts
 		}
@@ -53,6 +54,9 @@ func awaitSchedules(ctx context.Context, a *cli.App, c *cli.Client, wait time.Du
 		}
 		present = cmp.Or(present, r)
 		late = slices.ContainsFunc(r.GetSchedules(), func(s *pb.ScheduleStatus) bool {
+			if s.GetVerifying() || s.GetGroup().GetVerifying() {
+				return true
+			}
 			if g := s.GetGroup(); g != nil && (g.GetState() != "ok" || g.GetRevision() < present.GetGroupRevision()) {
 				return true
 			}

@@ -15,6 +15,7 @@ import (
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
+	"supercluster/region/record"
 )
 
 // maxAhead is how far the clock of a node that made a backup may be ahead of this machine's.
@@ -85,7 +86,31 @@ func (c *restoreChoice) restore(cmd *cobra.Command, from, credentials string, cf
 	if err != nil {
 		return restored, err
 	}
-	return region.RestoreReplay(ctx, cfg, region.Replay{Files: c.source.Files(ctx, at.Archive, span), Moment: moment, Progress: cfg.Progress})
+	files := c.source.Files(ctx, at.Archive, span)
+	if moment.Newest() {
+		if err := requirePosition(at.Positions, span.End(), files[len(files)-1]); err != nil {
+			return restored, err
+		}
+	}
+	return region.RestoreReplay(ctx, cfg, region.Replay{Files: files, Moment: moment, Progress: cfg.Progress})
+}
+
+// requirePosition fails if nothing shows that a file is the newest of its schedule, although its server has stored a position.
+func requirePosition(positions []archive.Position, end archive.File, file region.BackupFile) error {
+	if slices.ContainsFunc(positions, func(p archive.Position) bool { return p.RegionID == end.RegionID && p.Schedule == end.Schedule }) {
+		return nil
+	}
+	content, err := file.Open()
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	header, err := backup.ReadHeader(content)
+	if err != nil || header.FeatureLevel < record.LevelSafeDefaults {
+		return err
+	}
+	return fault.New(fault.Corrupt, "the *.position file of schedule %s is missing, so later backups may be missing too", end.Schedule).
+		WithHint("put the file back, or restore what is there with --revision %d", end.Revision)
 }
 
 // completePlan is plan, but reports a missing newest file if the moment lies beyond the files that remain.
