@@ -113,7 +113,7 @@ func cmdUndo(script *testscript.TestScript, _ bool, _ []string) {
 		delete func()
 		keeps  []string
 	}{
-		{"--prune", prune, []string{"tenant", "placement", "secret"}},
+		{"--prune", prune, []string{"tenant", "namespace", "placement", "secret"}},
 		{"delete KIND", each(func(x undone) []string { return []string{"delete", x.kind, x.name} }), nil},
 		{"KIND delete", each(func(x undone) []string { return []string{x.kind, "delete", x.name} }), nil},
 	} {

@@ -220,8 +220,8 @@ func TestSurvival_NamespaceDocumentAndLateMember(t *testing.T) {
 		dc2.checkInput(same, "apply -t shop -f - --diff", true, "namespace shop/prod is unchanged")
 	}
 	dc2.checkInput("", "namespace set prod -t shop --description text", true, "changed")
-	dc2.checkInput("", "namespace delete prod -t shop", false, "--survive node")
-	dc2.checkInput("", "tenant delete shop", false, "")
+	dc2.checkInput("", "namespace delete prod -t shop --yes", false, "--survive node")
+	dc2.checkInput("", "tenant delete shop --yes", false, "")
 	_, err := pb.NewTenantServiceClient(dc2.nativeConn()).CreateNamespace(t.Context(), &pb.CreateNamespaceRequest{
 		Namespace: &pb.Namespace{Name: "direct", Survive: pb.Survive_SURVIVE_REGION},
 	})

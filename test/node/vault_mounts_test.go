@@ -100,7 +100,7 @@ func (d *vaultDev) testMounts(t *testing.T) {
 	} {
 		d.want(t, step.request, step.body, step.status, step.want, in)
 	}
-	d.cli(t, "", "namespace delete mounts") // which requires that no record is left
+	d.cli(t, "", "namespace delete mounts --yes") // which requires that no record is left
 }
 
 // testOtherSecrets checks that managing a mount neither destroys nor opens secrets that were not written through it.

@@ -261,7 +261,7 @@ func TestVaultEngines_Restore(t *testing.T) {
 
 		n.command(t, 0, "", "namespace", "create", "mounted", "--server", n.addresses["grpc"], "--token", e.token)
 		e.want(t, "POST sys/mounts/transit", `{"type":"transit"}`, 204, "", "X-Vault-Namespace: mounted")
-		n.command(t, 5, "vault secrets list", "namespace", "delete", "mounted", "--server", n.addresses["grpc"], "--token", e.token)
+		n.command(t, 5, "vault secrets list", "namespace", "delete", "mounted", "--yes", "--server", n.addresses["grpc"], "--token", e.token)
 	})
 	importOK(0, os.WriteFile(n.config, withoutKey, 0o600))
 	e.client.CloseIdleConnections()

@@ -19,7 +19,7 @@ test("seven tabs share one stream, which passes on when its tab is closed @long"
   expect(streams).toBe(1);
 
   await page.close();
-  await dev.sh("supercluster tenant delete seven-tabs");
+  await dev.sh("supercluster tenant delete seven-tabs --yes");
   for (const tab of tabs.slice(1)) await expect(tab.getByRole("row", { name: /seven-tabs/ })).toBeHidden();
   await expect.poll(() => streams).toBe(2);
 });

@@ -157,7 +157,7 @@ test("pages stay live when their server is lost, also through supercluster ui @l
   await expect(tenantRow(page, "later")).toBeVisible();
   await draftTenant(page, "elsewhere");
   await confirm(page, "Create");
-  await region.sh("supercluster tenant delete later");
+  await region.sh("supercluster tenant delete later --yes");
   await expect(tenantRow(page, "later")).toBeHidden();
   await expect(async () => {
     await region.sh("supercluster service register web --address 127.0.0.1 --port 1 --id $$ -t shop");

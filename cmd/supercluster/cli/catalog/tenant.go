@@ -56,22 +56,28 @@ func tenantListCommand(a *cli.App) *cobra.Command {
 func tenantDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete an empty tenant", Example: "  supercluster tenant delete shop", Args: cli.Args(1, 1),
-		Long: "Delete an empty tenant. If it has tokens, roles or bindings, they are destroyed, so the command asks first.",
+		Long: "Delete an empty tenant. Its tokens, roles, bindings and histories are destroyed, so the command asks first.",
 	}
 	message := cli.MessageFlag(cmd)
-	cli.YesFlag(cmd)
-	deleteTenant := a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+	a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
 		r, err := c.Tenants.DeleteTenant(ctx, &pb.DeleteTenantRequest{Name: args[0], Options: options})
 		if err != nil {
 			return err
 		}
 		return a.Print(r, func(t *cli.Table) { t.Note("tenant %s deleted", args[0]) })
-	}).RunE
+	})
+	return askFirst(a, cmd, "tenant")
+}
+
+// askFirst makes the command that deletes a tenant or a namespace ask for confirmation.
+func askFirst(a *cli.App, cmd *cobra.Command, kind string) *cobra.Command {
+	cli.YesFlag(cmd)
+	deletion := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := resource.ConfirmTenantDeletion(a, cmd, args[0]); err != nil {
+		if err := resource.ConfirmScopeDeletion(a, cmd, kind, args[0]); err != nil {
 			return err
 		}
-		return deleteTenant(cmd, args)
+		return deletion(cmd, args)
 	}
 	return cmd
 }
@@ -125,14 +131,16 @@ func namespaceListCommand(a *cli.App) *cobra.Command {
 func namespaceDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete an empty namespace", Example: "  supercluster namespace delete staging -t shop", Args: cli.Args(1, 1),
-		Long: "Delete an empty namespace. Keys and leases count as contents. Its etcd users and roles do not, and are deleted with it.",
+		Long: "Delete an empty namespace. Keys and leases count as contents. Its etcd users and roles, and the histories of\n" +
+			"its deleted records, are destroyed with it, so the command asks first.",
 	}
 	message := cli.MessageFlag(cmd)
-	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+	a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
 		r, err := c.Tenants.DeleteNamespace(ctx, &pb.DeleteNamespaceRequest{Tenant: cmp.Or(c.Tenant, "default"), Name: args[0], Options: options})
 		if err != nil {
 			return err
 		}
 		return a.Print(r, func(t *cli.Table) { t.Note("namespace %s deleted", args[0]) })
 	})
+	return askFirst(a, cmd, "namespace")
 }

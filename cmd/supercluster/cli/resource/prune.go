@@ -10,7 +10,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -140,24 +139,18 @@ func (p *pruner) pruneOne(ctx context.Context, x *candidate) (err error) {
 		return err
 	}
 	if x.result == "" {
-		if x.reason, err = p.reasonToKeep(ctx, x); err != nil {
-			return err
-		}
+		x.reason = p.reasonToKeep(x)
 	}
 	var header *pb.WriteHeader
 	switch {
 	case x.result != "":
 	case x.reason != "":
 		x.result = resultKept
-	case p.r.dry && x.Kind == record.KindNamespace:
-		x.decide(resultWouldDelete, "only if it is empty by then")
 	case p.r.dry:
 		x.result = resultWouldDelete
 	default:
 		x.result = resultDeleted
-		if header, err = p.delete(ctx, x); x.Kind == record.KindNamespace && fault.Is(err, fault.Conflict) {
-			x.decide(resultKept, "it is not empty")
-		} else if err != nil {
+		if header, err = p.delete(ctx, x); err != nil {
 			return err
 		}
 	}

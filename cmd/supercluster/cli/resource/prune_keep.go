@@ -12,29 +12,32 @@ import (
 )
 
 // reasonToKeep explains why a resource that the set wrote must stay, or returns the empty string.
-func (p *pruner) reasonToKeep(ctx context.Context, x *candidate) (string, error) {
+func (p *pruner) reasonToKeep(x *candidate) string {
 	if permissionDependsOnContent(x) && writtenBy(x.stored) != p.r.set.path() {
-		return "it was changed outside the set; review it, and use `supercluster delete`", nil
+		return "it was changed outside the set; review it, and use `supercluster delete`"
 	}
 	switch m := x.Message.(type) {
 	case *pb.Tenant:
-		return "its tokens, roles and keys would be lost; use `supercluster tenant delete`", nil
+		return "its tokens, roles and keys would be lost; use `supercluster tenant delete`"
 	case *pb.Placement:
-		return "it decides the home of other records; use `supercluster delete placement`", nil
+		return "it decides the home of other records; use `supercluster delete placement`"
 	case *pb.Secret:
 		if m.GetStatus().GetVersion() != 0 {
-			return "it has values; use `supercluster secret delete` or `secret destroy`", nil
+			return "it has values; use `supercluster secret delete` or `secret destroy`"
 		}
 	case *pb.TLSCertificate:
-		return p.reasonToKeepCertificate(x.Ref), nil
+		return p.reasonToKeepCertificate(x.Ref)
 	case *pb.Namespace:
-		return p.reasonToKeepNamespace(ctx, registry.NamespaceOf(x.Tenant, x.Name))
+		if x.Name == registry.DefaultNamespace {
+			return "it can only be deleted with its tenant"
+		}
+		return "the histories in it would be lost; use `supercluster namespace delete`"
 	case registry.TrafficPolicy, *pb.Intention:
 		if p.rolling {
-			return "a policy that may replace it is still rolling out; apply again afterwards", nil
+			return "a policy that may replace it is still rolling out; apply again afterwards"
 		}
 	}
-	return "", nil
+	return ""
 }
 
 // permissionDependsOnContent reports whether a change may have put a resource beyond the permissions of
@@ -50,27 +53,6 @@ func permissionDependsOnContent(x *candidate) bool {
 	}
 }
 
-func (p *pruner) reasonToKeepNamespace(ctx context.Context, in registry.NamespaceKey) (string, error) {
-	if in.Namespace == registry.DefaultNamespace {
-		return "it can only be deleted with its tenant", nil
-	}
-	for ref := range p.documents {
-		if ref.NamespaceKey == in {
-			return "the files have documents in it", nil
-		}
-	}
-	placement, err := p.current(ctx, registry.Ref{NamespaceKey: in, Kind: record.KindPlacement, Name: "/"})
-	switch {
-	case placement != nil:
-		return "it is federated", nil
-	case fault.Is(err, fault.Denied):
-		return "it may be federated, and you may not read its placement", nil
-	default:
-		return "", err
-	}
-}
-
-// routeOrGateway returns the resource that a target names. It is zero for other targets.
 func routeOrGateway(in registry.NamespaceKey, t *pb.Target) registry.Ref {
 	switch t.GetKind() {
 	case pb.TargetKind_TARGET_KIND_ROUTE:

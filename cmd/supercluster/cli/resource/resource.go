@@ -247,13 +247,14 @@ func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete KIND NAME", Short: "Delete a resource and keep its history",
 		Long: "Delete a resource. Its history is kept, so `rollback` can restore it. A secret stays listed, and its versions are\n" +
-			"unreadable until `secret undelete` restores them. Only `secret destroy` removes them." + kindHelp(),
+			"unreadable until `secret undelete` restores them. Only `secret destroy` removes them. The histories in a tenant\n" +
+			"or namespace are destroyed with it, so the command asks first." + kindHelp(),
 		Example: "  supercluster delete route shop -m 'moved to edge'", Args: cli.Args(2, 2),
 	}
 	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
 	g := previewer.guard(a, cmd)
 	if yes := cmd.Flag("yes"); yes != nil {
-		yes.Usage = "do not ask for confirmation (placements, and tenants with tokens, roles or bindings)"
+		yes.Usage = "do not ask for confirmation (placements, tenants and namespaces)"
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		change := func(ctx context.Context, c *cli.Client) error {
@@ -282,10 +283,8 @@ func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 			}
 			return DeleteBackends(ctx, a, c, args[1], *message)
 		}
-		if cli.KindName(args[0]) == "tenant" {
-			if err := ConfirmTenantDeletion(a, cmd, args[1]); err != nil {
-				return err
-			}
+		if err := ConfirmScopeDeletion(a, cmd, cli.KindName(args[0]), args[1]); err != nil {
+			return err
 		}
 		return g.run(cmd, args[0], g.deletion(args[1], *force), change)
 	}

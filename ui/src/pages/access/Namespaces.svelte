@@ -44,7 +44,7 @@
   async function remove(name: string): Promise<void> {
     const deleted = await act({
       title: `Delete the namespace ${name} of ${tenant}?`,
-      text: "The namespace must be empty.",
+      text: "The namespace must be empty. The histories of its deleted records are destroyed, which cannot be undone.",
       confirm: "Delete",
       destructive: true,
       command: () => cli("namespace", "delete", name, scopeFlags({ tenant })),

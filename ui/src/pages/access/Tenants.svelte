@@ -36,7 +36,7 @@
   async function remove(name: string): Promise<void> {
     const deleted = await act({
       title: `Delete the tenant ${name}?`,
-      text: "The tenant must be empty, and have no namespace other than default. Its tokens stop working.",
+      text: "The tenant must be empty, and have no namespace other than default. Its tokens and histories are destroyed.",
       confirm: "Delete",
       destructive: true,
       retype: name,
