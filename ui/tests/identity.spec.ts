@@ -59,7 +59,8 @@ test("a draft that may contain a credential stays out of the session storage", a
   await Promise.all([entries.put("app", "plain"), entries.put("old", "password: x"), entries.put("db/password", "x")]);
   page.on("dialog", (dialog) => void dialog.accept());
   await page.goto(entries.url("app"));
-  for (const text of ["password: x", '{"apiKey": "x"}', "DB_PASS=x", "url: postgres://app:x@db/main", "a: sct_x"]) {
+  const assigned = ["password: x", '{"apiKey": "x"}', "DB_PASS=x", "db_pw: x", "key: x", "passcode=1234"];
+  for (const text of [...assigned, "url: postgres://app:x@db/main", "a: sct_x"]) {
     await replaceText(page, "harmless");
     await expect.poll(() => stored(page)).toContain("harmless");
     await replaceText(page, text);

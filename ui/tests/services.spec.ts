@@ -88,6 +88,21 @@ test("an instance is registered, drained and deregistered, and the commands do t
   await expect(row).toBeHidden();
 });
 
+test("registering an instance again changes only the fields that were entered", async ({ page, dev }) => {
+  await dev.sh(
+    "supercluster service register grill --address 127.0.0.1 --port 9 --tag v1 --meta a=b --weight 5 --check tcp",
+  );
+  await page.goto(dev.url("services/grill"));
+  await page.getByRole("button", { name: "Register instance" }).click();
+  await page.getByLabel("Address", { exact: true }).fill("127.0.0.1");
+  await page.getByLabel("Port").fill("9");
+  await page.getByLabel("Zone").fill("east");
+  await confirm(page, "Register");
+  const { instances } = JSON.parse(await dev.sh("supercluster service get grill -o json"));
+  const checks = [{ type: "CHECK_TYPE_TCP" }];
+  expect(instances).toMatchObject([{ zone: "east", tags: ["v1"], metadata: { a: "b" }, weight: 5, checks }]);
+});
+
 test("a service shows checks, routes, policies and history, and a reader gets no actions @long", async ({
   page,
   dev,

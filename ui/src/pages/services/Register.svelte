@@ -1,7 +1,8 @@
 <!-- The button and the form that register an instance, of one service or of any. -->
 <script lang="ts">
   import { may, maySome } from "../../api/access.svelte";
-  import { api } from "../../api/http";
+  import { api, ApiError, listAll, segment } from "../../api/http";
+  import type { Instance, ListInstancesResponse } from "../../api/types";
   import { act } from "../../components/action.svelte";
   import { cli, scopeFlags } from "../../components/cli";
   import Field from "../../components/Field.svelte";
@@ -28,19 +29,53 @@
     );
   }
 
-  function run(): Promise<unknown> {
+  /** Reads the instance of this region that has an ID. */
+  async function registered(service: string, id: string): Promise<Instance | undefined> {
+    const params = { ...scope, id, "read.consistency": "CONSISTENCY_LINEARIZABLE" };
+    const local = ({ header, instances }: ListInstancesResponse) =>
+      instances.filter((i) => i.region === header?.region);
+    try {
+      return (await listAll(`/services/${segment(service)}/instances`, params, local)).find(
+        (instance) => instance.id === id,
+      );
+    } catch (error) {
+      if (ApiError.from(error).kind !== "not-found") throw error;
+    }
+  }
+
+  /** Returns the fields that a registration keeps. It ends a drain, and the server keeps the maintenance check. */
+  function kept(stored: Instance): object {
+    const reported = [
+      "draining",
+      "drain_until",
+      "handover",
+      "origin",
+      "health",
+      "check_status",
+      "region",
+      "meta",
+      "source",
+    ];
+    const checks = stored.checks.filter(({ type }) => type !== "CHECK_TYPE_MAINTENANCE");
+    return Object.fromEntries(Object.entries({ ...stored, checks }).filter(([field]) => !reported.includes(field)));
+  }
+
+  async function run(): Promise<unknown> {
     const { service, id, zone, check } = draft;
-    const path = hasPath ? draft.path : undefined;
+    const [path, port] = [hasPath ? draft.path : undefined, Number(draft.port)];
     const checks = check ? [{ id: check, type: `CHECK_TYPE_${check.toUpperCase()}`, path, ttl }] : [];
-    const instance = { ...scope, service, id, address, port: Number(draft.port), zone, tags, checks };
-    return api.post("/instances", { instance });
+    const entered = Object.entries({ id, zone, tags, checks }).filter(([, value]) => value.length);
+    const instance = { ...scope, service, address, port, ...Object.fromEntries(entered) };
+    const host = address.toLowerCase().replaceAll(":", "-").replace(/^-+/, "");
+    const stored = await registered(service, id || `${host}-${port}`);
+    return api.post("/instances", { instance: { ...(stored && kept(stored)), ...instance } });
   }
 
   function open(): void {
     draft = blank();
     void act({
       title: service ? `Register an instance of ${service}` : "Register an instance",
-      text: "It replaces any instance of the service that has the same ID in this region.",
+      text: "If this region has an instance with that ID, only the fields that you enter change.",
       confirm: "Register",
       form,
       command,
