@@ -26,8 +26,16 @@ func TestTxn_BoundsRepeatedScans(t *testing.T) {
 	if _, err := n.all.Txn(ctx, &Txn{Then: many}, nil, false); !errors.Is(err, ErrTooMany) {
 		t.Errorf("too many reads: %v", err)
 	}
-	if _, err := n.all.Txn(ctx, &Txn{Then: append(many, put("a", ""))}, nil, false); !errors.Is(err, ErrTooMany) || !fault.Is(err, fault.OutcomeUnknown) {
+	_, err := n.all.Txn(ctx, &Txn{Then: append(many, put("a", ""))}, nil, false)
+	if !errors.Is(err, ErrTooMany) || !fault.Is(err, fault.TooLarge) {
 		t.Errorf("too many reads beside a write: %v", err)
+	}
+	trees := slices.Repeat([]Step{{Key: "b", Tree: true}}, MaxResultBytes>>20+1)
+	if _, err := n.all.Sequence(ctx, &Sequence{Steps: append(trees, Step{Verb: record.StepSet, Key: "a"})}); !fault.Is(err, fault.TooLarge) {
+		t.Errorf("too many trees beside a write: %v", err)
+	}
+	if r := must(n.all.Txn(ctx, &Txn{Then: []Op{{Read: &Read{Span: One("a")}}}}, nil, false)); r.Results[0].Count != 0 {
+		t.Errorf("a transaction that failed has written: %v", r)
 	}
 	canceled, cancel := context.WithCancel(ctx)
 	cancel()

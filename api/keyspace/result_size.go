@@ -19,10 +19,15 @@ func (s Space) Truncating(bytes int) Space {
 // room returns the size that the results of a write may have.
 func (s Space) room() int { return cmp.Or(s.truncateAt, MaxResultBytes) }
 
-// mayOverflow reports whether the results of a transaction could be too large, given the greatest size of a key and its value.
+// mayOverflow reports whether the results of a transaction could be too large, given the greatest size of a key and its value, or
+// whether it reads so many ranges that they count toward maxExaminedRows.
 func (s Space) mayOverflow(t *Txn) bool {
 	left := s.room() / (record.MaxImportBytes + record.ReadOverhead)
+	scans := 0
 	return t.any(func(op Op) bool {
+		if op.Read != nil && !op.Read.Single() {
+			scans++
+		}
 		switch r := op.Read; {
 		case r != nil && r.CountOnly:
 		case r != nil && r.Single(), op.Put != nil && op.Put.Previous, op.Delete != nil && op.Delete.Previous && op.Delete.Single():
@@ -32,6 +37,6 @@ func (s Space) mayOverflow(t *Txn) bool {
 		case r != nil, op.Delete != nil && op.Delete.Previous:
 			return true
 		}
-		return left < 0
+		return left < 0 || scans > record.FreeScans
 	})
 }

@@ -141,13 +141,14 @@ func (s Space) Sequence(ctx context.Context, q *Sequence) (SequenceResult, error
 	if err := s.allowAttached(ctx, at, access.VerbPut, slices.Compact(sessions), false); err != nil {
 		return SequenceResult{}, err
 	}
-	if writes := q.Joined != nil || slices.ContainsFunc(q.Steps, func(st Step) bool { return st.Verb.Writes() }); q.Dry || !writes {
-		snap, err := s.keys.pin(ctx, at, q.Local && !writes)
-		if err != nil {
+	writes := q.Joined != nil || slices.ContainsFunc(q.Steps, func(st Step) bool { return st.Verb.Writes() })
+	if q.Dry || !writes {
+		return s.trySteps(ctx, at, q.Steps, q.Local && !writes)
+	}
+	if slices.ContainsFunc(q.Steps, func(st Step) bool { return st.Tree }) { // trees that are too large must fail before the writes
+		if _, err := s.trySteps(ctx, at, q.Steps, false); err != nil {
 			return SequenceResult{}, err
 		}
-		defer snap.release()
-		return s.evaluateSteps(ctx, snap, q.Steps, snap.revision, false)
 	}
 	for attempt := 1; ; attempt++ {
 		result, err := s.applySteps(ctx, at, q)
@@ -159,6 +160,16 @@ func (s Space) Sequence(ctx context.Context, q *Sequence) (SequenceResult, error
 			return SequenceResult{}, context.Cause(ctx)
 		}
 	}
+}
+
+// trySteps evaluates steps on the current state, without writing.
+func (s Space) trySteps(ctx context.Context, at place, list []Step, local bool) (SequenceResult, error) {
+	snap, err := s.keys.pin(ctx, at, local)
+	if err != nil {
+		return SequenceResult{}, err
+	}
+	defer snap.release()
+	return s.evaluateSteps(ctx, snap, list, snap.revision, false)
 }
 
 // applySteps proposes a sequence once, and computes its results from the revision before it.
