@@ -194,7 +194,9 @@ func launch(ts *testscript.TestScript, out io.Writer, args ...string) *proc {
 	p := &proc{cmd: exec.Command(path, args...), out: &lockedBuffer{}, done: make(chan struct{})}
 	p.cmd.Dir = ts.Getenv("WORK")
 	for _, name := range []string{"PATH", "HOME", "TMPDIR", "XDG_CONFIG_HOME", "SUPERCLUSTER_SERVER", "GOCOVERDIR"} {
-		p.cmd.Env = append(p.cmd.Env, name+"="+ts.Getenv(name))
+		if value := ts.Getenv(name); value != "" {
+			p.cmd.Env = append(p.cmd.Env, name+"="+value)
+		}
 	}
 	if !slices.Contains([]string{"dev", "server", "join"}, args[0]) { // servers keep their default
 		p.cmd.Env = append(p.cmd.Env, "GOGC="+ts.Getenv("GOGC"))

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -43,7 +44,7 @@ func (g *placementGuard) run(cmd *cobra.Command, kind string, prepare, change ca
 			return g.preview(&g.request, prepare, change)
 		}
 		flags := []string{"dry-run", "yes"}
-		if g.cmd.Name() == "delete" && (cli.KindName(kind) == "tenant" || cli.KindName(kind) == "secret") {
+		if g.cmd.Name() == "delete" && slices.Contains([]string{"tenant", "namespace", "secret"}, cli.KindName(kind)) {
 			flags = flags[:1]
 		}
 		if err := cli.RejectFlags(g.cmd, "applies only to placements", flags...); err != nil {
