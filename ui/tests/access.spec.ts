@@ -42,7 +42,7 @@ test("tenants and namespaces are created and deleted, and the commands do the sa
   await expect(tenant).toContainText(hostile.markup);
   await tenant.getByRole("link").click();
   await expect(namespace).toBeVisible();
-  await dev.sh(`${deleteNamespace}\n${deleteTenant}`);
+  await dev.sh(`${deleteNamespace}\n${deleteTenant}`, { SUPERCLUSTER_YES: "1" });
   await expect(tenant).toBeHidden();
   await expect(page.getByRole("alert")).toHaveCount(0);
 });
