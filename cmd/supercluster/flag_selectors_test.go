@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/testutil/testcli"
 )
 
@@ -112,7 +113,7 @@ func TestSelectors_Cases(t *testing.T) {
 		// Defaults from the environment are not explicit flags.
 		env := map[string]string{"SUPERCLUSTER_TENANT": "shop", "SUPERCLUSTER_NAMESPACE": "prod"}
 		warnings, err := checked(t, env, strings.Fields(line)...)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(cli.ErrorText(err), want) || warnings != "" {
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(errtext.Of(err), want) || warnings != "" {
 			t.Errorf("%s: %v, %q; want %q", line, err, warnings, want)
 		}
 	}

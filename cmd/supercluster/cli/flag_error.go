@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
 )
@@ -66,7 +67,7 @@ func flagFault(err error) *fault.Error {
 	case errors.As(err, &syntax):
 		return fault.New(fault.Invalid, "%q is not a valid flag", firstLine(syntax.GetSpecifiedFlag()))
 	case errors.As(err, &wrong) && fault.Is(err, fault.Invalid):
-		return fault.Field("--"+wrong.GetFlag().Name, "%s", ErrorText(wrong.Unwrap()))
+		return fault.Field("--"+wrong.GetFlag().Name, "%s", errtext.Of(wrong.Unwrap()))
 	case errors.As(err, &wrong):
 		return fault.Field("--"+wrong.GetFlag().Name, "%q is not %s", wrong.GetValue(), kindOfValue(wrong.GetFlag().Value.Type()))
 	default:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"supercluster/client"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
@@ -33,7 +34,7 @@ func (o *Outage) Wait(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	text := ErrorText(err)
+	text := errtext.Of(err)
 	if e, ok := fault.As(err); ok {
 		text = e.Message // the hint is for a command that ends
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	grpcstatus "google.golang.org/grpc/status"
 
 	"supercluster/api/status"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/rbac"
 )
@@ -44,7 +43,7 @@ func Report(w io.Writer, err error) int {
 	if exit := Exit(0); errors.As(err, &exit) {
 		return status.ExitCode(fault.Kind(exit))
 	}
-	kind, text := fault.KindOf(err), rbac.Redact(strings.TrimRight(ErrorText(err), "\n"))
+	kind, text := fault.KindOf(err), rbac.Redact(strings.TrimRight(errtext.Of(err), "\n"))
 	problems := []string{fault.Visible(text)}
 	if e, ok := fault.As(err); ok {
 		problems = e.Lines(text)
@@ -53,26 +52,6 @@ func Report(w io.Writer, err error) int {
 		fmt.Fprintf(w, "error: %s\n", line)
 	}
 	return status.ExitCode(kind)
-}
-
-// ErrorText formats an error for the user. It omits the cause of an error from a server, which
-// repeats the message in the words of gRPC.
-func ErrorText(err error) string {
-	e, ok := fault.As(err)
-	switch {
-	case !ok && errors.Is(err, context.Canceled):
-		return "interrupted"
-	case !ok && errors.Is(err, context.DeadlineExceeded):
-		return "timed out"
-	case !ok:
-		return err.Error()
-	}
-	before, _, _ := strings.Cut(err.Error(), e.Error())
-	text := before + e.Text()
-	if _, overWire := grpcstatus.FromError(e.Err); e.Err != nil && !overWire {
-		text += ": " + e.Err.Error()
-	}
-	return text
 }
 
 // exitCodes is the part of the help that lists the exit codes.

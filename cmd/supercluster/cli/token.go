@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/client"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
 	"supercluster/internal/config"
@@ -109,7 +110,7 @@ func (a *App) findToken() (client.TokenSource, error) {
 func parseToken(origin, text string) (string, error) {
 	token := strings.TrimSpace(strings.TrimPrefix(text, syntax.Mark))
 	if err := client.CheckToken(token); err != nil {
-		return "", fault.Field(origin, "%s", ErrorText(err)).
+		return "", fault.Field(origin, "%s", errtext.Of(err)).
 			WithHint("specify only the token, as `supercluster token create` prints it")
 	}
 	return token, nil

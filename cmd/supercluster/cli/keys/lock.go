@@ -15,6 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 )
 
@@ -120,7 +121,7 @@ func (l *locker) run(ctx context.Context, name string, args []string) error {
 	}
 	report := func(err error) {
 		if !errors.Is(err, client.ErrLost) { // a waiter joins the queue again, and a holder exits with the error
-			l.app.Remark("warning: %s", cli.ErrorText(err))
+			l.app.Remark("warning: %s", errtext.Of(err))
 		}
 	}
 	return l.app.Subscribing("", report).Connect(func(c *cli.Client) error {
@@ -190,7 +191,7 @@ func lossText(err error) string {
 	if fault.Is(err, fault.Unavailable) {
 		return briefly(err)
 	}
-	return cli.ErrorText(err)
+	return errtext.Of(err)
 }
 
 // briefly returns the message of an error without its hint, which assumes a call that the user can repeat.
@@ -198,7 +199,7 @@ func briefly(err error) string {
 	if e, ok := fault.As(err); ok {
 		return e.Message
 	}
-	return cli.ErrorText(err)
+	return errtext.Of(err)
 }
 
 // release tries until the lease may have expired anyway.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
@@ -38,7 +39,7 @@ func describeSpan(s archive.Span, at *BackupLocation) backupText {
 		b.Size += f.Size
 	}
 	if err := at.lostAfter(s); err != nil {
-		b.State, b.Error = "later changes lost", cli.ErrorText(err)
+		b.State, b.Error = "later changes lost", errtext.Of(err)
 	}
 	return b
 }
@@ -95,9 +96,9 @@ func verifySpans(ctx context.Context, a *cli.App, source *BackupSource, at *Back
 		b := describeSpan(s, at)
 		switch {
 		case fault.Is(err, fault.Corrupt):
-			b.State, b.Error = "damaged", cli.ErrorText(err)
+			b.State, b.Error = "damaged", errtext.Of(err)
 		case fault.Is(err, fault.Denied): // newer ones may be for this key
-			b.State, b.Error = "not readable", cli.ErrorText(err)
+			b.State, b.Error = "not readable", errtext.Of(err)
 		case err != nil:
 			return all, err
 		case b.Error == "":

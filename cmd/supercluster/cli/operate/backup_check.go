@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
@@ -109,7 +110,7 @@ func lookAt(f SingleBackup) (b backupText, err error) {
 		b.State = "not readable"
 	}
 	if err != nil {
-		b.Error = cli.ErrorText(err)
+		b.Error = errtext.Of(err)
 	}
 	return b, err
 }
@@ -216,9 +217,9 @@ func verifyBackup(ctx context.Context, f SingleBackup) (b backupText, err error)
 	defer func() {
 		switch b.State, b.Error = "verified", ""; {
 		case fault.Is(err, fault.Corrupt):
-			b.State, b.Error = "damaged", cli.ErrorText(err)
+			b.State, b.Error = "damaged", errtext.Of(err)
 		case err != nil:
-			b.State, b.Error = "not readable", cli.ErrorText(err)
+			b.State, b.Error = "not readable", errtext.Of(err)
 		}
 	}()
 	file, err := f.Open()

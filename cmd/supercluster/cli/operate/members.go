@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
 	"supercluster/region/roster"
@@ -220,7 +221,7 @@ func awaitMember(a *cli.App, cmd *cobra.Command, name string, limit time.Duratio
 				sayMember(a, name, m, list.GetMembers())
 				return nil
 			case err != nil && ctx.Err() == nil:
-				said = "has an unknown status: " + cli.ErrorText(err)
+				said = "has an unknown status: " + errtext.Of(err)
 			case m.GetProgress() != "" && m.GetProgress() != said:
 				said = m.GetProgress()
 				a.Remark("%s %s", name, said)

@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/certs/tlsfiles"
 )
 
@@ -38,7 +39,7 @@ func surveyRegion(a *cli.App, cmd *cobra.Command) *doctor.Survey {
 		}
 		return err
 	}); err != nil {
-		s.Err = errors.New(cli.ErrorText(err))
+		s.Err = errors.New(errtext.Of(err))
 		return s
 	}
 	var calls sync.WaitGroup
@@ -76,7 +77,7 @@ func surveyRegion(a *cli.App, cmd *cobra.Command) *doctor.Survey {
 func surveyNode(ctx context.Context, a *cli.App, c *cli.Client, regionID string, n *doctor.Node) error {
 	status, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{ReadSecrets: true})
 	if err != nil {
-		return errors.New(cli.ErrorText(err))
+		return errors.New(errtext.Of(err))
 	}
 	if status.GetNode() != n.Name() || status.GetRegionId() != regionID {
 		return fmt.Errorf("its address belongs to node %s of region %s", status.GetNode(), status.GetRegion())

@@ -7,6 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -31,7 +32,7 @@ func showAffected(ctx context.Context, a *cli.App, c *cli.Client, all []applied)
 	case fault.Is(err, fault.Denied): // the caller may not list proxies
 		return
 	case err != nil:
-		a.Remark("warning: cannot determine which proxies are affected: %s", cli.ErrorText(err))
+		a.Remark("warning: cannot determine which proxies are affected: %s", errtext.Of(err))
 		return
 	case r.GetNotComputed() != "":
 		a.Remark("warning: cannot determine which proxies are affected: %s", r.GetNotComputed())

@@ -11,6 +11,7 @@ import (
 	"supercluster/api/gen/applyschema"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -192,7 +193,7 @@ func prepare(c *cli.Client, docs []document.Document) ([]applied, error) {
 	for _, d := range docs {
 		x, err := prepareOne(c, d)
 		if err != nil {
-			problems = append(problems, cli.ErrorText(err))
+			problems = append(problems, errtext.Of(err))
 			continue
 		}
 		all = append(all, x)

@@ -14,7 +14,7 @@ import (
 
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -156,7 +156,7 @@ type problems struct {
 
 func (p *problems) add(x *applied, err error, dry bool) {
 	if dry && fault.Is(err, fault.Denied) {
-		if text := "without --dry-run this would be denied: " + cli.ErrorText(err); !slices.Contains(p.denials, text) {
+		if text := "without --dry-run this would be denied: " + errtext.Of(err); !slices.Contains(p.denials, text) {
 			p.denials = append(p.denials, text)
 		}
 		return
@@ -164,7 +164,7 @@ func (p *problems) add(x *applied, err error, dry bool) {
 	if len(p.texts) == 0 {
 		p.kind = fault.KindOf(err)
 	}
-	p.texts = append(p.texts, x.problem(document.WithoutKind(x.kind.Name(), cli.ErrorText(err))))
+	p.texts = append(p.texts, x.problem(document.WithoutKind(x.kind.Name(), errtext.Of(err))))
 }
 
 // rejected returns problems as one error; nil if there are none.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -60,7 +60,7 @@ func expand(all []applied) ([]applied, error) {
 			service = x.generate(record.KindService, e.Service, "to")
 		}
 		if err != nil {
-			problems = append(problems, x.problem(cli.ErrorText(err)))
+			problems = append(problems, x.problem(errtext.Of(err)))
 			continue
 		}
 		long = append(long, service)

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
@@ -123,7 +124,7 @@ func (m *removal) authorize(ctx context.Context) error {
 func (m *removal) run(ctx context.Context) error {
 	r, pending := m.r, m.pending()
 	if m.unread != nil {
-		r.a.Remark("warning: cannot look for the backends of an earlier `to`: %s", cli.ErrorText(m.unread))
+		r.a.Remark("warning: cannot look for the backends of an earlier `to`: %s", errtext.Of(m.unread))
 	}
 	if len(pending) > 0 && !r.dry {
 		if err := r.awaitForwarded(ctx); err != nil {
@@ -211,7 +212,7 @@ func (r *applyRun) deleteBackends(ctx context.Context, route string) error {
 	r.backends = map[registry.Ref]*storedBackends{}
 	m, err := r.prepareRemoval(ctx, []registry.Ref{registry.RefTo(record.KindRoute, r.c.Tenant, r.c.Namespace, route)})
 	if err != nil { // deleting a route requires no other permission
-		r.a.WarnRoute(route, []string{"a service and instances that were created for it stay: " + cli.ErrorText(err)})
+		r.a.WarnRoute(route, []string{"a service and instances that were created for it stay: " + errtext.Of(err)})
 		return nil
 	}
 	return m.run(ctx)

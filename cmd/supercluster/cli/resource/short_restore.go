@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -117,7 +117,7 @@ func (m *removal) noteBackends(ctx context.Context, s *storedBackends) error {
 		err = m.r.putService(ctx, s, service)
 	}
 	if fault.Is(err, fault.Denied) || fault.Is(err, fault.Invalid) { // deleting requires no permission to write
-		m.r.a.WarnRoute(s.ref.Name, []string{"a rollback will not restore its backends: " + cli.ErrorText(err)})
+		m.r.a.WarnRoute(s.ref.Name, []string{"a rollback will not restore its backends: " + errtext.Of(err)})
 		return nil
 	}
 	return err

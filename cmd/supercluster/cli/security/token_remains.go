@@ -6,6 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
@@ -38,7 +39,7 @@ func warnOfRemains(ctx context.Context, a *cli.App, c *cli.Client, tokens []*pb.
 		err = r.inTenant(ctx, tenant)
 	}
 	if err != nil && !fault.Is(err, fault.Unauthenticated) { // callers can revoke their own token
-		a.Remark("warning: cannot look for the webhooks and discovery resources that the token wrote: %s", cli.ErrorText(err))
+		a.Remark("warning: cannot look for the webhooks and discovery resources that the token wrote: %s", errtext.Of(err))
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"supercluster/agent/data"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
 	"supercluster/internal/telemetry"
@@ -125,12 +126,12 @@ func (s *session) logError(err error) {
 	switch fault.KindOf(err) {
 	case fault.Decode: // the reader of the value reports this, without the cause
 	case fault.Cache:
-		s.log.Warn("cannot use the cache file", "error", cli.ErrorText(err))
+		s.log.Warn("cannot use the cache file", "error", errtext.Of(err))
 	default:
 		if !fault.Is(err, fault.Denied) { // that affects one target, and the others stay connected
 			s.disconnected.Store(true)
 		}
-		s.log.Warn("not receiving updates; keeping the last values", "error", cli.ErrorText(err))
+		s.log.Warn("not receiving updates; keeping the last values", "error", errtext.Of(err))
 	}
 }
 

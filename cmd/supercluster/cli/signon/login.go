@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 )
 
@@ -136,7 +137,7 @@ func revokeReplaced(a *cli.App, cmd *cobra.Command, token string) {
 	}
 	// A token that is rejected has expired or was revoked.
 	if err := revoke(a.WithToken(token), cmd); err != nil && !fault.Is(err, fault.Unauthenticated) {
-		a.Remark("warning: the previous login was not revoked, and stays valid until it expires: %s", cli.ErrorText(err))
+		a.Remark("warning: the previous login was not revoked, and stays valid until it expires: %s", errtext.Of(err))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 )
 
@@ -57,7 +58,7 @@ func forget(a *cli.App, revokeErr error, force bool) error {
 	switch {
 	case revokeErr == nil, fault.Is(revokeErr, fault.Unauthenticated): // it had expired or was revoked
 	case force:
-		a.Remark("warning: the token was not revoked, and stays valid until it expires: %s", cli.ErrorText(revokeErr))
+		a.Remark("warning: the token was not revoked, and stays valid until it expires: %s", errtext.Of(revokeErr))
 	case isFault:
 		return e.WithHint("you are still logged in; try again, or use --force to remove the token without revoking it")
 	default:

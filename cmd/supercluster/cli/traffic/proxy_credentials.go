@@ -12,6 +12,7 @@ import (
 
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/lifecycle"
@@ -58,7 +59,7 @@ func (r *proxyRun) followCredentials(ctx context.Context, token client.TokenSour
 			for _, s := range secrets {
 				err := s.update()
 				if err != nil && !s.failed {
-					r.app.Remark("warning: %s; Envoy keeps the previous %s", cli.ErrorText(err), s.what)
+					r.app.Remark("warning: %s; Envoy keeps the previous %s", errtext.Of(err), s.what)
 				}
 				s.failed = err != nil
 			}

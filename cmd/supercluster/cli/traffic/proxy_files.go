@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/internal/standalone"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/proxy"
@@ -161,7 +162,7 @@ func (b *builtinRun) printCheck(report standalone.Report, err error) error {
 	var t cli.Table
 	problems := []string{}
 	if e, ok := fault.As(err); ok {
-		problems = e.Lines(rbac.Redact(cli.ErrorText(err)))
+		problems = e.Lines(rbac.Redact(errtext.Of(err)))
 	} else if err != nil {
 		problems = []string{err.Error()}
 	} else {

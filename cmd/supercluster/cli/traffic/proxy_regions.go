@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/global/failover"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -148,9 +149,9 @@ func warnAboutRegions(a *cli.App, regions []*listedRegion) {
 	for n, r := range regions {
 		switch {
 		case r.err != nil && awaited(r.err) != "":
-			a.Remark("warning: region %s rejects the credential, and cannot serve the proxy with it: %s", r.Region, cli.ErrorText(r.err))
+			a.Remark("warning: region %s rejects the credential, and cannot serve the proxy with it: %s", r.Region, errtext.Of(r.err))
 		case r.err != nil:
-			a.Remark("warning: region %s is unreachable; the proxy will try its known addresses: %s", r.Region, cli.ErrorText(r.err))
+			a.Remark("warning: region %s is unreachable; the proxy will try its known addresses: %s", r.Region, errtext.Of(r.err))
 		case n > 0 && !r.response.GetGuests():
 			a.Remark("warning: region %s runs release 0.4.0 or earlier, and cannot serve the proxies of other regions", r.Region)
 		}

@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 	"supercluster/secrets/meshca"
@@ -60,7 +61,7 @@ func (b *bootstrapFlags) checkSidecar(ctx context.Context, c *cli.Client, who pr
 	switch {
 	case fault.Is(err, fault.Denied): // a proxy does not need to read the registry
 	case err != nil && b.patient:
-		warnings = append(warnings, fmt.Sprintf("cannot check instance %s: %s", name, cli.ErrorText(err)))
+		warnings = append(warnings, fmt.Sprintf("cannot check instance %s: %s", name, errtext.Of(err)))
 	case err != nil:
 		return nil, err
 	case o.Transparent && in.GetSidecarPort() == 0:

@@ -6,6 +6,7 @@ import (
 
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
@@ -33,7 +34,7 @@ func (r *proxyRun) awaitBootstrap(ctx context.Context) (data []byte, err error) 
 				return err
 			default:
 				r.status.server.NotReady("waiting for " + awaited(err))
-				if text := cli.ErrorText(err); text != reported {
+				if text := errtext.Of(err); text != reported {
 					reported = text
 					r.app.Remark("waiting for %s: %s", awaited(err), text)
 				}

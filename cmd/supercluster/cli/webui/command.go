@@ -21,6 +21,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/signon"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/certs/tlsfiles"
 	"supercluster/ui"
@@ -151,7 +152,7 @@ func (o *options) connect(ctx context.Context, c *cli.Client, up *upstream) (reg
 		up.servers = listed.GetHttpAddresses()
 	}
 	if _, err := up.members(ctx); err != nil {
-		return "", fault.New(fault.Unavailable, "cannot use the HTTP API of region %s: %s", caller.GetRegion(), cli.ErrorText(err)).
+		return "", fault.New(fault.Unavailable, "cannot use the HTTP API of region %s: %s", caller.GetRegion(), errtext.Of(err)).
 			WithHint("if this machine reaches it at another address, such as a tunnel, specify that with --http-server")
 	}
 	return caller.GetRegion(), nil

@@ -10,8 +10,8 @@ import (
 
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -71,7 +71,7 @@ func compile(docs []resource.Document, p Proxy, key *envelope.Key, previous *con
 			c.repeated[d.Ref] = true
 		}
 		if err := c.add(draft, d, p, previous); err != nil {
-			problems = append(problems, d.Describe(document.WithoutKind(d.Kind.Name(), cli.ErrorText(err))))
+			problems = append(problems, d.Describe(document.WithoutKind(d.Kind.Name(), errtext.Of(err))))
 		}
 	}
 	if len(problems) > 0 {

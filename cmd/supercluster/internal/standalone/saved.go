@@ -18,6 +18,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/errtext"
 )
 
 // The saved configuration is the text of the files that were last served. It starts with a checksum, which also covers
@@ -187,7 +188,7 @@ func (r *Region) restore(next *configuration) (saved *configuration, warnings []
 		saved, err = r.compile(&cli.App{Err: io.Discard}, texts, file.Sockets)
 	}
 	if err != nil {
-		return nil, []string{fmt.Sprintf("cannot use the saved configuration %s: %s", r.savedPath(), cli.ErrorText(err))}
+		return nil, []string{fmt.Sprintf("cannot use the saved configuration %s: %s", r.savedPath(), errtext.Of(err))}
 	}
 	return saved, nil
 }

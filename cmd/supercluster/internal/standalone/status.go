@@ -11,7 +11,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/proxy"
 	"supercluster/registry"
@@ -42,9 +42,9 @@ func (l *reloads) note(report Report, err error) {
 		return
 	}
 	l.last.Rejections++
-	l.last.Errors = strings.Split(cli.ErrorText(err), "\n")
+	l.last.Errors = strings.Split(errtext.Of(err), "\n")
 	if e, ok := fault.As(err); ok {
-		l.last.Errors = e.Lines(cli.ErrorText(err))
+		l.last.Errors = e.Lines(errtext.Of(err))
 	}
 }
 
