@@ -3,7 +3,6 @@
 package main
 
 import (
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -12,8 +11,8 @@ import (
 	"testing"
 
 	"supercluster/api/document"
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/internal/standalone"
 	"supercluster/internal/testutil/fuzzing"
 	"supercluster/internal/testutil/testca"
@@ -98,7 +97,8 @@ func checkImport(r *conversion.Result, directory, keyPair string) error {
 		return err
 	}
 	_, _, err = standalone.New(standalone.Config{
-		App: &cli.App{Err: io.Discard, Getenv: os.Getenv}, Paths: []string{directory}, Proxy: proxy, CheckOnly: true, Log: slog.New(slog.DiscardHandler),
+		ReadFile: os.ReadFile, Remark: docfile.Discard,
+		Paths: []string{directory}, Proxy: proxy, CheckOnly: true, Log: slog.New(slog.DiscardHandler),
 	})
 	return err
 }

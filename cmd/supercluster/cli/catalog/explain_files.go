@@ -29,7 +29,7 @@ func askExplainer(a *cli.App, cmd *cobra.Command, paths []string, fn func(contex
 	if err != nil {
 		return err
 	}
-	files, err := standalone.NewExplainer(a, paths, in)
+	files, err := standalone.NewExplainer(paths, in, a.ReadFile, a.Remark)
 	if err != nil {
 		return err
 	}

@@ -18,8 +18,8 @@ import (
 func showAffected(ctx context.Context, a *cli.App, c *cli.Client, all []applied) {
 	req := &pb.PreviewTrafficRequest{}
 	for _, x := range all {
-		if registry.IsResource(x.kind) {
-			req.Resources = append(req.Resources, registry.ResourceOf(x.kind, x.message))
+		if registry.IsResource(x.Kind) {
+			req.Resources = append(req.Resources, registry.ResourceOf(x.Kind, x.Message))
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
@@ -51,7 +51,7 @@ func showAffected(ctx context.Context, a *cli.App, c *cli.Client, all []applied)
 func mayPreview(ctx context.Context, c *cli.Client, all []applied) bool {
 	asked := map[registry.NamespaceKey]bool{}
 	for _, x := range all {
-		in := x.item().NamespaceKey
+		in := x.Item().NamespaceKey
 		if !asked[in] && c.May(ctx, access.VerbList, "proxy", in.Tenant, in.Namespace, "") {
 			return true
 		}

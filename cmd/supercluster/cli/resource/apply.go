@@ -1,52 +1,32 @@
 package resource
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/document"
+	"supercluster/api/document/docfile"
 	"supercluster/api/gen/applyschema"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/base/errtext"
-	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
 
 // applied is one document of `apply`, ready to be sent.
 type applied struct {
-	kind     record.Kind
-	document registry.Document
-	name     string
-	message  proto.Message
-	file     string
-	line     int
-	// warnings are known before the write; diff is what --diff found.
-	warnings []string
-	diff     string
+	docfile.Entry
+	// diff is what --diff found.
+	diff string
 	// ownWarnings are the warnings that do not come from a server.
 	ownWarnings []string
-	// origin is set for a service or an instance that stands for the `to` of a route, such as "route shop: to[1]".
-	origin string
-	// accompanies is set for a service that has an origin because it supplies the settings for a `to`.
-	accompanies bool
 	// retired is set for an instance that is only written to take it out of service, and is then deleted.
 	retired bool
 	// onlyHere is set for a route with a backend that no other region has.
 	onlyHere bool
 	// survival has the fields of a namespace that change what it survives, or is nil.
 	survival *pb.Namespace
-}
-
-func (x *applied) item() registry.Item { return registry.ItemOf(x.kind, x.message) }
-
-// problem returns an error text that says which document it is about.
-func (x *applied) problem(text string) string {
-	return describe(x.file, x.line, x.kind.Name()+" "+x.name, x.origin, text)
 }
 
 // ApplyCommand returns the `apply` command.
@@ -106,7 +86,7 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 			return err
 		}
 		return a.Connect(func(c *cli.Client) error {
-			all, err := prepare(c, docs)
+			all, err := docfile.Prepare(docs, scopeOf(c))
 			if err != nil {
 				return err
 			}
@@ -135,85 +115,18 @@ func printApplySchema(a *cli.App, cmd *cobra.Command) error {
 	return a.PrintJSON([]byte(strings.TrimSpace(applyschema.JSON)))
 }
 
-// namedFiles is Files for the values of --file.
-func namedFiles(files []string) ([]string, error) {
-	if len(files) == 0 {
-		return nil, fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
-	}
-	if slices.Contains(files, "") {
-		return nil, fault.Field("--file", "is empty").WithHint("use -f FILE, or -f - for standard input")
-	}
-	return Files(files)
-}
-
 func readDocuments(a *cli.App, paths []string, prune bool) ([]document.Document, error) {
-	texts, err := ReadTexts(a, paths)
+	texts, err := docfile.ReadTexts(paths, a.ReadFile)
 	if err != nil {
 		return nil, err
 	}
 	if prune {
-		err = RequireAllRead(paths)
+		err = docfile.RequireAllRead(paths)
 	} else {
-		err = warnOfUnread(a, paths)
+		err = docfile.WarnOfUnread(paths, a.Remark)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return parseTexts(a, texts, prune)
-}
-
-// parseTexts returns the documents of all files. With prune, each file must have one: an empty file is
-// often the output of a generator that failed.
-func parseTexts(a *cli.App, texts []Text, prune bool) (docs []document.Document, err error) {
-	for _, text := range texts {
-		file := text.Path
-		more, err := document.Parse(file, text.Data)
-		if err != nil {
-			return nil, err
-		}
-		if len(more) == 0 && len(texts) > 1 && !prune {
-			a.Remark("warning: %s contains no documents", file)
-		}
-		before := len(docs)
-		for _, d := range more {
-			docs = append(docs, d.Expand(func(line int, reason string) { a.Remark("%s:%d: %s", file, line, reason) })...)
-		}
-		if prune && len(docs) == before {
-			return nil, fault.New(fault.Invalid, "%s contains no documents, and --prune rejects empty input", file).
-				WithHint("remove the file if it is meant to be empty; use `supercluster delete` for the last members of a set")
-		}
-	}
-	return docs, nil
-}
-
-// prepare turns documents into messages and checks them; nothing is written when one of them is wrong.
-func prepare(c *cli.Client, docs []document.Document) ([]applied, error) {
-	var all []applied
-	var problems []string
-	for _, d := range docs {
-		x, err := prepareOne(c, d)
-		if err != nil {
-			problems = append(problems, errtext.Of(err))
-			continue
-		}
-		all = append(all, x)
-	}
-	if len(problems) > 0 {
-		return nil, fault.List(fault.Invalid, problems)
-	}
-	if len(all) == 0 {
-		return nil, fault.New(fault.Invalid, "no documents to apply")
-	}
-	return all, nil
-}
-
-func prepareOne(c *cli.Client, d document.Document) (applied, error) {
-	p, err := d.PrepareShort(scopeOf(c))
-	if err != nil {
-		return applied{}, err
-	}
-	return applied{
-		kind: p.Kind, document: registry.KindOf(p.Kind).Document, name: p.Name, message: p.Message,
-		file: d.File, line: p.Line, warnings: p.Warnings, ownWarnings: p.Warnings,
-	}, nil
+	return docfile.Parse(texts, prune, a.Remark)
 }

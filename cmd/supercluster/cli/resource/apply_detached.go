@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -53,7 +54,7 @@ func (e entrance) succeeds(old entrance) bool {
 func (p *pruner) checkDetachedGuards(ctx context.Context, obsolete []registry.Ref) error {
 	leaving, entries := map[registry.Ref]bool{}, 0
 	for _, x := range p.r.all {
-		if isEntry(x.item().Ref) {
+		if isEntry(x.Item().Ref) {
 			entries++
 		}
 	}
@@ -70,10 +71,10 @@ func (p *pruner) checkDetachedGuards(ctx context.Context, obsolete []registry.Re
 	}
 	for i := range p.r.all {
 		x := &p.r.all[i]
-		if !isEntry(x.item().Ref) {
+		if !isEntry(x.Item().Ref) {
 			continue
 		}
-		stored, err := p.storedEntry(ctx, x.item().Ref, entries)
+		stored, err := p.storedEntry(ctx, x.Item().Ref, entries)
 		if err == nil && stored.Message == nil {
 			err = p.checkRenamed(ctx, x, leaving)
 		}
@@ -111,7 +112,7 @@ func (p *pruner) storedEntry(ctx context.Context, ref registry.Ref, several int)
 
 func (p *pruner) checkEntry(ctx context.Context, x *applied, stored registry.Item, pruned []entrance, leaving map[registry.Ref]bool) error {
 	before, warned := slices.Concat(entrancesOf(stored), pruned), map[registry.Ref]bool{}
-	for _, e := range entrancesOf(x.item()) {
+	for _, e := range entrancesOf(x.Item()) {
 		for _, old := range before {
 			bothRoutes := e.listener == nil && old.listener == nil && len(e.services) > 0
 			if old.NamespaceKey != e.NamespaceKey || !bothRoutes && !e.succeeds(old) {
@@ -132,11 +133,11 @@ func (p *pruner) checkEntry(ctx context.Context, x *applied, stored registry.Ite
 				}
 				text := g.Kind.Name() + " " + g.Name + " would no longer apply, because it targets service " + g.target().Name
 				if rejected && !used {
-					return fault.New(fault.Invalid, "%s", x.problem(text+", to which nothing would lead")).
+					return fault.New(fault.Invalid, "%s", x.Problem(text+", to which nothing would lead")).
 						WithHint("change the target of the policy too, or remove the policy")
 				}
 				if !warned[g.Ref] {
-					p.r.a.Warn(x.kind.Name(), x.name, []string{text})
+					p.r.a.Warn(x.Kind.Name(), x.Name, []string{text})
 				}
 				warned[g.Ref] = true
 			}
@@ -168,7 +169,8 @@ func (p *pruner) lostGuards(ctx context.Context, old, e entrance, leaving map[re
 		all = append(all, p.guardsIn[in]...)
 	}
 	_, err := p.r.listOnce(ctx, record.KindAccess, dropped[0].NamespaceKey)
-	if fault.Is(err, fault.Denied) && p.r.backends[serviceOfRoute(e.Ref)].isWanted() && (e.succeeds(old) || takesOver(e.Item, old.Item)) {
+	if fault.Is(err, fault.Denied) && p.r.backends[docfile.ServiceOfRoute(e.Ref)].isWanted() &&
+		(e.succeeds(old) || takesOver(e.Item, old.Item)) {
 		p.r.a.Warn(e.Kind.Name(), e.Name, []string{"any policies of service " + dropped[0].Name + " no longer apply, and you may not list them"})
 	}
 	for _, g := range all {
@@ -193,7 +195,7 @@ func (p *pruner) isReached(ctx context.Context, service registry.Ref, leaving ma
 	leads := func(x registry.Item) bool {
 		return slices.ContainsFunc(entrancesOf(x), func(e entrance) bool { return slices.Contains(e.services, service) })
 	}
-	if slices.ContainsFunc(p.r.all, func(x applied) bool { return leads(x.item()) }) {
+	if slices.ContainsFunc(p.r.all, func(x applied) bool { return leads(x.Item()) }) {
 		return true, nil
 	}
 	lists, _ := p.r.userLists(ctx, service.NamespaceKey) // fewer lists can only make the check stricter

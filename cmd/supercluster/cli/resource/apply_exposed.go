@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -17,25 +18,25 @@ import (
 
 // checkCopiedGuards rejects a later file that repeats the name of a protective policy for another route, as a copied file
 // does, and so leaves a route of the documents without it. kept has the last document of each record in all.
-func checkCopiedGuards(all, kept []applied) error {
-	last, guarded := map[registry.Ref]applied{}, map[[2]registry.Ref]bool{}
+func checkCopiedGuards(all, kept []docfile.Entry) error {
+	last, guarded := map[registry.Ref]docfile.Entry{}, map[[2]registry.Ref]bool{}
 	for _, x := range kept {
-		last[x.item().Ref] = x
-		if ir.IsGuard(x.kind) {
-			guarded[[2]registry.Ref{{Kind: x.kind}, guard{Item: x.item()}.target()}] = true
+		last[x.Item().Ref] = x
+		if ir.IsGuard(x.Kind) {
+			guarded[[2]registry.Ref{{Kind: x.Kind}, guard{Item: x.Item()}.target()}] = true
 		}
 	}
 	var problems []string
 	for _, x := range all {
-		if !ir.IsGuard(x.kind) {
+		if !ir.IsGuard(x.Kind) {
 			continue
 		}
-		later, was := last[x.item().Ref], guard{Item: x.item()}.target()
+		later, was := last[x.Item().Ref], guard{Item: x.Item()}.target()
 		_, served := last[was]
-		if was.Kind == record.KindRoute && served && !guarded[[2]registry.Ref{{Kind: x.kind}, was}] &&
-			(guard{Item: later.item()}).target().Kind == record.KindRoute {
-			problems = append(problems, later.problem(fmt.Sprintf(
-				"it replaces %s:%d, so route %s would lose the policy: rename one of the two policies", x.file, x.line, was.Name)))
+		if was.Kind == record.KindRoute && served && !guarded[[2]registry.Ref{{Kind: x.Kind}, was}] &&
+			(guard{Item: later.Item()}).target().Kind == record.KindRoute {
+			problems = append(problems, later.Problem(fmt.Sprintf(
+				"it replaces %s:%d, so route %s would lose the policy: rename one of the two policies", x.File, x.Line, was.Name)))
 		}
 	}
 	if len(problems) > 0 {
@@ -47,18 +48,18 @@ func checkCopiedGuards(all, kept []applied) error {
 // checkRenamed rejects a new route that is a protected one under another name, if the files still have the policy for the old name
 // and none for the new one. Otherwise its policy may follow, or it may be public on purpose. It skips what it cannot read.
 func (p *pruner) checkRenamed(ctx context.Context, x *applied, leaving map[registry.Ref]bool) error {
-	route, ok := x.message.(*pb.Route)
+	route, ok := x.Message.(*pb.Route)
 	if !ok {
 		return nil
 	}
-	e := entrancesOf(x.item())[0]
+	e := entrancesOf(x.Item())[0]
 	// The server has compared the route with all others, so most routes need no reads.
-	warnings := strings.Join(x.warnings, "\n")
+	warnings := strings.Join(x.Warnings, "\n")
 	takesOver := strings.Contains(warnings, "the requests that this route takes over")
-	if len(e.services) == 0 || !takesOver && !slices.ContainsFunc(x.warnings, shadowedBy.MatchString) {
+	if len(e.services) == 0 || !takesOver && !slices.ContainsFunc(x.Warnings, shadowedBy.MatchString) {
 		return nil
 	}
-	normal, _ := registry.Normal(x.kind, route) // the server has validated it
+	normal, _ := registry.Normal(x.Kind, route) // the server has validated it
 	guards, _ := p.guards(ctx, e.NamespaceKey, leaving)
 	for _, g := range guards {
 		old := g.target()
@@ -71,8 +72,8 @@ func (p *pruner) checkRenamed(ctx context.Context, x *applied, leaving map[regis
 		was, _ := stored.Message.(*pb.Route)
 		if sameMatch(registry.Item{Message: normal}, stored) && slices.Equal(was.GetListeners(), route.GetListeners()) {
 			text := fmt.Sprintf("it has the match of route %s, and would serve its requests without %s %s", old.Name, g.Kind.Name(), g.Name)
-			return fault.New(fault.Invalid, "%s", x.problem(text)).
-				WithHint("add such a policy for route %s to the files, or delete %s %s first", x.name, g.Kind.Name(), g.Name)
+			return fault.New(fault.Invalid, "%s", x.Problem(text)).
+				WithHint("add such a policy for route %s to the files, or delete %s %s first", x.Name, g.Kind.Name(), g.Name)
 		}
 	}
 	return nil
@@ -82,26 +83,26 @@ func (p *pruner) checkRenamed(ctx context.Context, x *applied, leaving map[regis
 // the policy. It skips what it cannot read.
 func (p *pruner) warnOfNarrowed(ctx context.Context, x *applied, stored registry.Item, leaving map[registry.Ref]bool) {
 	route, ok := stored.Message.(*pb.Route)
-	if !ok || sameMatch(x.item(), stored) {
+	if !ok || sameMatch(x.Item(), stored) {
 		return
 	}
 	for _, host := range route.GetHosts() {
 		part := proto.CloneOf(route)
 		part.Hosts = []string{host}
 		given := registry.Item{Ref: stored.Ref, Message: part}
-		if takesOver(x.item(), given) {
+		if takesOver(x.Item(), given) {
 			continue
 		}
 		guards, _ := p.guards(ctx, stored.NamespaceKey, leaving)
 		for _, g := range guards {
-			if !entrancesOf(stored)[0].has(g) || !entrancesOf(x.item())[0].has(g) {
+			if !entrancesOf(stored)[0].has(g) || !entrancesOf(x.Item())[0].has(g) {
 				continue
 			}
 			for _, other := range p.routesAfter(ctx, stored.NamespaceKey, leaving) {
 				e := entrancesOf(other)[0]
 				replaces := func(o guard) bool { return o.Kind == g.Kind && e.has(o) }
 				if len(e.services) > 0 && takesOver(other, given) && !slices.ContainsFunc(guards, replaces) {
-					p.r.a.Warn(x.kind.Name(), x.name, []string{fmt.Sprintf("it no longer matches %q, which route %s can forward without %s %s",
+					p.r.a.Warn(x.Kind.Name(), x.Name, []string{fmt.Sprintf("it no longer matches %q, which route %s can forward without %s %s",
 						host+pathOf(given), other.Name, g.Kind.Name(), g.Name)})
 					return
 				}
@@ -115,8 +116,8 @@ func (p *pruner) routesAfter(ctx context.Context, in registry.NamespaceKey, leav
 	stored, _ := p.r.listOnce(ctx, record.KindRoute, in)
 	all := slices.DeleteFunc(slices.Clone(stored), func(x registry.Item) bool { return p.documents[x.Ref] || leaving[x.Ref] })
 	for _, x := range p.r.all {
-		if x.kind == record.KindRoute && x.item().NamespaceKey == in {
-			all = append(all, x.item())
+		if x.Kind == record.KindRoute && x.Item().NamespaceKey == in {
+			all = append(all, x.Item())
 		}
 	}
 	return all

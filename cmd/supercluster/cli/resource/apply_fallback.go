@@ -34,11 +34,12 @@ func (r *applyRun) planWithoutServer(ctx context.Context, all []applied) ([]appl
 func (r *applyRun) storedRivals(ctx context.Context, all []applied) (stored []registry.Item) {
 	listed := map[registry.Ref]bool{}
 	for _, x := range all {
-		list := x.item().Ref
-		_, policy := x.message.(registry.TrafficPolicy)
-		if list.Name = ""; x.kind == record.KindConfig {
+		list := x.Item().Ref
+		_, policy := x.Message.(registry.TrafficPolicy)
+		list.Name = ""
+		if x.Kind == record.KindConfig {
 			list.Kind = record.KindSchema
-		} else if !policy && x.kind != record.KindConsumer {
+		} else if !policy && x.Kind != record.KindConsumer {
 			continue
 		}
 		if listed[list] {
@@ -74,7 +75,7 @@ func rehearse(stored []registry.Item, all []applied) (found problems) {
 	}
 	for i := range all {
 		// Only a server can encrypt the secrets of certificates and webhooks.
-		if x := all[i].item(); x.Transactional() && x.Kind != record.KindCertificate && x.Kind != record.KindWebhook {
+		if x := all[i].Item(); x.Transactional() && x.Kind != record.KindCertificate && x.Kind != record.KindWebhook {
 			if err := put(x); err != nil {
 				found.add(&all[i], err, false)
 			}
@@ -94,8 +95,8 @@ func (r *applyRun) comesLater(warning string) bool {
 	if r.position == nil {
 		r.position = map[[2]string]int{}
 		for i, x := range r.all {
-			key := [2]string{x.kind.Name(), x.name}
-			if in, ok := x.message.(*pb.Instance); ok {
+			key := [2]string{x.Kind.Name(), x.Name}
+			if in, ok := x.Message.(*pb.Instance); ok {
 				key = [2]string{record.KindService.Name(), in.GetService()}
 			}
 			r.position[key] = i

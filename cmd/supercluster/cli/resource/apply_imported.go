@@ -22,14 +22,14 @@ const maxLeftovers = 20
 func (r *applyRun) warnOfEarlierImports(ctx context.Context) {
 	for i := range r.all {
 		x := &r.all[i]
-		if x.kind != record.KindGateway || x.name != conversion.GatewayName {
+		if x.Kind != record.KindGateway || x.Name != conversion.GatewayName {
 			continue
 		}
-		in := x.item().NamespaceKey
+		in := x.Item().NamespaceKey
 		if !r.hasTraffic(in) {
 			continue
 		}
-		request := &pb.GetResourceRequest{Kind: x.kind.Name(), Tenant: in.Tenant, Namespace: in.Namespace, Name: x.name}
+		request := &pb.GetResourceRequest{Kind: x.Kind.Name(), Tenant: in.Tenant, Namespace: in.Namespace, Name: x.Name}
 		if _, err := r.c.Resources.GetResource(ctx, request); err != nil {
 			continue
 		}
@@ -42,7 +42,7 @@ func (r *applyRun) warnOfEarlierImports(ctx context.Context) {
 		}
 		warning := "it replaces an earlier import, and these records stay in effect although the files do not contain them: " +
 			strings.Join(names, ", ") + "; delete those that are obsolete, but not those in other files of this import, and use a separate namespace for each configuration"
-		x.warnings, x.ownWarnings = append(slices.Clip(x.warnings), warning), append(slices.Clip(x.ownWarnings), warning)
+		x.Warnings, x.ownWarnings = append(slices.Clip(x.Warnings), warning), append(slices.Clip(x.ownWarnings), warning)
 	}
 }
 
@@ -50,7 +50,7 @@ func (r *applyRun) warnOfEarlierImports(ctx context.Context) {
 // they are only a part of an import.
 func (r *applyRun) hasTraffic(in registry.NamespaceKey) bool {
 	for _, x := range r.all {
-		if (x.kind == record.KindRoute || x.kind == record.KindService) && x.item().NamespaceKey == in {
+		if (x.Kind == record.KindRoute || x.Kind == record.KindService) && x.Item().NamespaceKey == in {
 			return true
 		}
 	}
@@ -62,9 +62,9 @@ func (r *applyRun) hasTraffic(in registry.NamespaceKey) bool {
 func (r *applyRun) leftovers(ctx context.Context, in registry.NamespaceKey) (names []string) {
 	written, services := map[registry.Ref]bool{}, map[string]bool{}
 	for _, x := range r.all {
-		ref := x.item().Ref
+		ref := x.Item().Ref
 		written[ref] = true
-		if instance, ok := x.message.(*pb.Instance); ok && ref.NamespaceKey == in {
+		if instance, ok := x.Message.(*pb.Instance); ok && ref.NamespaceKey == in {
 			services[instance.GetService()] = true
 		}
 	}

@@ -80,10 +80,10 @@ func checkParts(all []applied) []checkPart {
 		return []checkPart{{documents: order}}
 	}
 	order = slices.DeleteFunc(order, func(x *applied) bool {
-		if x.kind == record.KindConfig {
+		if x.Kind == record.KindConfig {
 			configs = append(configs, x)
 		}
-		return x.kind == record.KindConfig
+		return x.Kind == record.KindConfig
 	})
 	parts, size, sharedSize := []checkPart{{}}, 0, 0
 	for _, x := range append(order, configs...) {
@@ -91,7 +91,7 @@ func checkParts(all []applied) []checkPart {
 			parts, size = append(parts, checkPart{slices.Clone(shared), len(shared)}), sharedSize+checkSize(x)
 		}
 		parts[len(parts)-1].documents = append(parts[len(parts)-1].documents, x)
-		needed := !x.item().Transactional() || x.kind == record.KindSchema
+		needed := !x.Item().Transactional() || x.Kind == record.KindSchema
 		if needed && sharedSize < maxCheckBytes/2 && len(shared) < maxCheckDocuments/2 {
 			shared, sharedSize = append(shared, x), sharedSize+checkSize(x)
 		}
@@ -100,7 +100,7 @@ func checkParts(all []applied) []checkPart {
 }
 
 // checkSize bounds the bytes of a document in a request.
-func checkSize(x *applied) int { return proto.Size(x.message) + 16 }
+func checkSize(x *applied) int { return proto.Size(x.Message) + 16 }
 
 // check has the server validate a part, and returns its steps.
 func (r *applyRun) check(ctx context.Context, part checkPart, found *problems) ([]applyStep, error) {
@@ -115,7 +115,7 @@ func (r *applyRun) check(ctx context.Context, part checkPart, found *problems) (
 	}
 	for i := part.repeated; i < len(part.documents); i++ {
 		x, result := part.documents[i], resp.GetResults()[i]
-		x.warnings = append(slices.Clip(x.ownWarnings), result.GetWarnings()...)
+		x.Warnings = append(slices.Clip(x.ownWarnings), result.GetWarnings()...)
 		if e := result.GetError(); e != nil {
 			kind, _ := fault.KindNamed(e.GetKind())
 			hint := cmp.Or(r.renameHint(ctx, x, e.GetMessage()), e.GetHint())
@@ -141,7 +141,7 @@ func (r *applyRun) check(ctx context.Context, part checkPart, found *problems) (
 func requestDocuments(all []*applied) []*pb.Document {
 	documents := make([]*pb.Document, len(all))
 	for i, x := range all {
-		documents[i] = registry.Item{Ref: registry.Ref{Kind: x.kind}, Message: x.message}.Document()
+		documents[i] = registry.Item{Ref: registry.Ref{Kind: x.Kind}, Message: x.Message}.Document()
 	}
 	return documents
 }
@@ -164,7 +164,7 @@ func (p *problems) add(x *applied, err error, dry bool) {
 	if len(p.texts) == 0 {
 		p.kind = fault.KindOf(err)
 	}
-	p.texts = append(p.texts, x.problem(document.WithoutKind(x.kind.Name(), errtext.Of(err))))
+	p.texts = append(p.texts, x.Problem(document.WithoutKind(x.Kind.Name(), errtext.Of(err))))
 }
 
 // rejected returns problems as one error; nil if there are none.

@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
@@ -71,15 +70,9 @@ type applyStep struct {
 	checked bool
 }
 
-func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
-	kept, err := r.distinct(all)
-	if err == nil && len(kept) < len(all) {
-		err = checkCopiedGuards(all, kept)
-	}
+func (r *applyRun) apply(ctx context.Context, entries []docfile.Entry) error {
+	all, err := r.expand(entries)
 	if err != nil {
-		return err
-	}
-	if all, err = expand(kept); err != nil {
 		return err
 	}
 	if err := checkPlaces(ctx, r.a, r.c, all); err != nil {
@@ -97,7 +90,7 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 	if all, err = r.claimBackends(ctx, all); err != nil {
 		return err
 	}
-	slices.SortStableFunc(all, func(x, y applied) int { return registry.CompareDocuments(x.kind, y.kind) })
+	slices.SortStableFunc(all, func(x, y applied) int { return registry.CompareDocuments(x.Kind, y.Kind) })
 	r.all = all
 	steps, err := r.plan(ctx, all)
 	if err != nil {
@@ -126,6 +119,26 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 	return err
 }
 
+// expand returns the documents to write: one for each record, with routes in their long form.
+func (r *applyRun) expand(entries []docfile.Entry) ([]applied, error) {
+	kept, err := docfile.Distinct(entries, r.a.Remark)
+	if err == nil && len(kept) < len(entries) {
+		err = checkCopiedGuards(entries, kept)
+	}
+	if err != nil {
+		return nil, err
+	}
+	long, err := docfile.Expand(kept)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]applied, len(long))
+	for i, x := range long {
+		all[i] = applied{Entry: x, ownWarnings: x.Warnings}
+	}
+	return all, nil
+}
+
 func (r *applyRun) runWithoutSet(ctx context.Context, steps []applyStep) error {
 	removal, err := r.prepareRemoval(ctx, nil)
 	if err == nil {
@@ -138,33 +151,6 @@ func (r *applyRun) runWithoutSet(ctx context.Context, steps []applyStep) error {
 		return err
 	}
 	return removal.run(ctx)
-}
-
-// distinct leaves one document for each record. In one file, two that differ are an error. A later
-// file replaces the document of an earlier one, which is never written.
-func (r *applyRun) distinct(all []applied) ([]applied, error) {
-	var kept []applied
-	var problems []string
-	at := make(map[registry.Ref]int, len(all))
-	for _, x := range all {
-		ref := x.item().Ref
-		i, twice := at[ref]
-		switch {
-		case !twice:
-			at[ref], kept = len(kept), append(kept, x)
-		case proto.Equal(kept[i].message, x.message):
-		case kept[i].file == x.file:
-			problems = append(problems, x.problem(fmt.Sprintf(
-				"the document on line %d has the same kind and name: remove or rename one of them", kept[i].line)))
-		default:
-			r.a.Warn(x.kind.Name(), x.name, []string{fmt.Sprintf("%s:%d replaces %s:%d", x.file, x.line, kept[i].file, kept[i].line)})
-			kept[i] = x
-		}
-	}
-	if len(problems) > 0 {
-		return nil, fault.List(fault.Invalid, problems)
-	}
-	return kept, nil
 }
 
 // run makes the writes. A placement changes homes, so the documents after it are planned again.
@@ -180,7 +166,7 @@ func (r *applyRun) run(ctx context.Context, steps []applyStep) error {
 			for _, x := range step.documents {
 				r.report(x, resultDry, nil)
 			}
-		case placed && step.checked && first.item().Transactional():
+		case placed && step.checked && first.Item().Transactional():
 			rest, err := r.plan(ctx, r.all[len(r.results):])
 			if err != nil {
 				return err
@@ -191,7 +177,7 @@ func (r *applyRun) run(ctx context.Context, steps []applyStep) error {
 				return err
 			}
 		}
-		placed = placed || first.kind == record.KindPlacement
+		placed = placed || first.Kind == record.KindPlacement
 	}
 	return nil
 }
@@ -248,22 +234,22 @@ func (r *applyRun) writeTogether(ctx context.Context, all []*applied) (*pb.Write
 func (r *applyRun) writeOne(ctx context.Context, x *applied, checked bool) (*pb.WriteHeader, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 	defer cancel()
-	options, err := r.c.PartOptions(ctx, r.message, x.message)
+	options, err := r.c.PartOptions(ctx, r.message, x.Message)
 	if err != nil {
 		return nil, err
 	}
 	result := resultWritten
-	resp, err := putDocument(ctx, r.c, x.document, x.message, options)
-	if fault.Is(err, fault.Exists) && x.kind.Numbered() {
+	resp, err := putDocument(ctx, r.c, registry.KindOf(x.Kind).Document, x.Message, options)
+	if fault.Is(err, fault.Exists) && x.Kind.Numbered() {
 		options.RequestId += "-about" // the creation has had its own
 		result, err = applyAbout(ctx, r.c, *x, options)
 	}
 	if err != nil {
 		return nil, r.c.WithRetryHint(err)
 	}
-	if warned, ok := resp.(interface{ GetWarnings() []string }); ok && !(checked && x.item().Transactional()) {
-		x.warnings = append(x.warnings, slices.DeleteFunc(warned.GetWarnings(), func(w string) bool {
-			return r.comesLater(w) || slices.Contains(x.warnings, w)
+	if warned, ok := resp.(interface{ GetWarnings() []string }); ok && !(checked && x.Item().Transactional()) {
+		x.Warnings = append(x.Warnings, slices.DeleteFunc(warned.GetWarnings(), func(w string) bool {
+			return r.comesLater(w) || slices.Contains(x.Warnings, w)
 		})...)
 	}
 	if staged, ok := resp.(interface{ GetRollingOut() bool }); ok && staged.GetRollingOut() {
@@ -285,7 +271,7 @@ func (r *applyRun) await(ctx context.Context, step applyStep, written *pb.WriteH
 	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 	defer cancel()
 	x := step.documents[0]
-	err := r.readAtSession(ctx, x.item().Ref, written.GetSessionToken())
+	err := r.readAtSession(ctx, x.Item().Ref, written.GetSessionToken())
 	if e, ok := fault.As(err); ok {
 		err = r.stopped(e.WithHint("the policies written in region %q have not been replicated here yet, so the documents that they protect were not written: "+
 			"run the command again", written.GetRegion()), x)
@@ -313,20 +299,20 @@ func (r *applyRun) readAtSession(ctx context.Context, ref registry.Ref, session 
 
 // report prints what became of a document.
 func (r *applyRun) report(x *applied, result string, h *pb.WriteHeader) {
-	kind, ref := x.kind.Name(), x.item().Ref
+	kind, ref := x.Kind.Name(), x.Item().Ref
 	r.noteForwarded(ref, h)
 	r.results = append(r.results, applyResult{
 		Kind: kind, Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Result: result,
-		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.warnings, Diff: x.diff,
+		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.Warnings, Diff: x.diff,
 	})
-	r.a.Warn(kind, x.name, x.warnings)
+	r.a.Warn(kind, x.Name, x.Warnings)
 	switch result {
 	case resultRolling:
-		result = rollingOut(kind, x.name)
+		result = rollingOut(kind, x.Name)
 	case resultDry:
 		result = "would be written"
 	}
-	r.a.Say("%s %s %s", kind, x.name, result)
+	r.a.Say("%s %s %s", kind, x.Name, result)
 }
 
 func (r *applyRun) stopped(err error, x *applied) error {
@@ -339,10 +325,11 @@ func stopped(err error, done, all int, x applied) error {
 	if !ok {
 		return err
 	}
-	if e.Field == "resource.value" && x.kind.Row().Since > record.LevelKinds { // an older server drops what it does not know
-		e = fault.Wrap(fault.Unsupported, err, "the server runs a version that does not support the kind %s", x.kind.Name()).WithHint("upgrade the region first")
+	if e.Field == "resource.value" && x.Kind.Row().Since > record.LevelKinds { // an older server drops what it does not know
+		e = fault.Wrap(fault.Unsupported, err, "the server runs a version that does not support the kind %s", x.Kind.Name()).
+			WithHint("upgrade the region first")
 	}
-	hint := fmt.Sprintf("%s:%d, %s %s; %d of %d documents were written", x.file, x.line, x.kind.Name(), x.name, done, all)
+	hint := fmt.Sprintf("%s:%d, %s %s; %d of %d documents were written", x.File, x.Line, x.Kind.Name(), x.Name, done, all)
 	if e.Hint != "" {
 		hint = e.Hint + "; " + hint
 	}

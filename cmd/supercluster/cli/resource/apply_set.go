@@ -196,9 +196,9 @@ func (p *pruner) prepare(ctx context.Context, steps []applyStep) (obsolete []reg
 		all = append(all, step.documents...)
 	}
 	for _, x := range all {
-		x.warnings = slices.DeleteFunc(x.warnings, func(w string) bool {
+		x.Warnings = slices.DeleteFunc(x.Warnings, func(w string) bool {
 			m := shadowedBy.FindStringSubmatch(w)
-			return m != nil && slices.Contains(obsolete, registry.Ref{NamespaceKey: x.item().NamespaceKey, Kind: record.KindRoute, Name: m[1]})
+			return m != nil && slices.Contains(obsolete, registry.Ref{NamespaceKey: x.Item().NamespaceKey, Kind: record.KindRoute, Name: m[1]})
 		})
 	}
 	if !r.dry { // this checks the permissions for all documents
@@ -210,8 +210,8 @@ func (p *pruner) prepare(ctx context.Context, steps []applyStep) (obsolete []reg
 // membersOf omits the records for which a `to` stands. They belong to their route, whichever set has that.
 func membersOf(all []*applied) (refs []registry.Ref) {
 	for _, x := range all {
-		if x.origin == "" {
-			refs = append(refs, x.item().Ref)
+		if x.Origin == "" {
+			refs = append(refs, x.Item().Ref)
 		}
 	}
 	return refs

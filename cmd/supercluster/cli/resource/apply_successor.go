@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -29,7 +30,7 @@ func (p *pruner) viewOf(ctx context.Context, service registry.Ref, leaving map[r
 	}
 	v, inFiles := &serviceView{}, p.documents[service]
 	for _, x := range p.r.all {
-		if in, ok := x.message.(*pb.Instance); ok && in.GetService() == service.Name && x.item().NamespaceKey == service.NamespaceKey {
+		if in, ok := x.Message.(*pb.Instance); ok && in.GetService() == service.Name && x.Item().NamespaceKey == service.NamespaceKey {
 			v.written, inFiles = append(v.written, in), true
 		}
 	}
@@ -76,7 +77,7 @@ func sameMatch(route, stored registry.Item) bool {
 func (p *pruner) judgeLoss(
 	ctx context.Context, e, old entrance, stored registry.Item, service registry.Ref, leaving map[registry.Ref]bool,
 ) (affected, rejected bool) {
-	short := p.r.backends[serviceOfRoute(e.Ref)].isWanted() && e.listener == nil || p.r.backends[service] != nil
+	short := p.r.backends[docfile.ServiceOfRoute(e.Ref)].isWanted() && e.listener == nil || p.r.backends[service] != nil
 	copied := e.Ref != old.Ref && p.sharesBackend(ctx, e, service, leaving)
 	if !copied && !e.succeeds(old) {
 		// A route that matches what it did before only gains the requests of a narrower one.
@@ -101,8 +102,8 @@ func (p *pruner) judgeLoss(
 func (p *pruner) warnOfAbandoned(ctx context.Context, leaving map[registry.Ref]bool) {
 	var written []guard
 	for i, x := range p.r.all {
-		if ir.IsGuard(x.kind) {
-			written = append(written, guard{x.item(), &p.r.all[i]})
+		if ir.IsGuard(x.Kind) {
+			written = append(written, guard{x.Item(), &p.r.all[i]})
 		}
 	}
 	for _, g := range written {

@@ -32,17 +32,17 @@ func checkSameMembers(all []applied) error {
 	var naming []*applied
 	for i := range all {
 		x := &all[i]
-		n, _ := x.message.(*pb.Namespace)
+		n, _ := x.Message.(*pb.Namespace)
 		if n.GetSurvive() != pb.Survive_SURVIVE_REGION || len(n.GetRegions()) == 0 && n.GetWitness() == "" {
 			continue
 		}
 		for _, other := range naming {
-			o := other.message.(*pb.Namespace)
+			o := other.Message.(*pb.Namespace)
 			both := len(n.GetRegions()) > 0 && len(o.GetRegions()) > 0
 			if n.GetWitness() != o.GetWitness() || both && registry.DescribeMembers(n) != registry.DescribeMembers(o) {
 				text := fmt.Sprintf("it has %s, but namespace %s has %s",
-					registry.DescribeMembers(n), other.name, registry.DescribeMembers(o))
-				return fault.New(fault.Invalid, "%s", x.problem(text)).
+					registry.DescribeMembers(n), other.Name, registry.DescribeMembers(o))
+				return fault.New(fault.Invalid, "%s", x.Problem(text)).
 					WithHint("all surviving namespaces share one group; give them the same members, or name those in only one document")
 			}
 		}
@@ -61,7 +61,7 @@ func (r *applyRun) takeSurvival(ctx context.Context, all []applied) error {
 	}
 	for i := range all {
 		x := &all[i]
-		n, ok := x.message.(*pb.Namespace)
+		n, ok := x.Message.(*pb.Namespace)
 		if !ok || n.GetSurvive() == pb.Survive_SURVIVE_UNSPECIFIED {
 			continue
 		}
@@ -102,13 +102,13 @@ func (r *applyRun) checkSurvival(ctx context.Context, x *applied, wanted *pb.Nam
 	if err := CheckSafeReturn(ctx, r.c, req); err != nil {
 		return err
 	}
-	r.a.Warn(x.kind.Name(), x.name, plan.GetProgress().GetWarnings())
+	r.a.Warn(x.Kind.Name(), x.Name, plan.GetProgress().GetWarnings())
 	return nil
 }
 
 // survivalRequest returns the request for a dry run.
 func (r *applyRun) survivalRequest(x *applied) *pb.SetSurvivalRequest {
-	ref := x.item().Ref
+	ref := x.Item().Ref
 	return &pb.SetSurvivalRequest{
 		Tenant: ref.Tenant, Namespace: ref.Name, DryRun: true,
 		AllowMemberChange: r.allowed.memberChange, AllowSurviveNode: r.allowed.surviveNode,
@@ -140,13 +140,13 @@ func (r *applyRun) changeSurvival(ctx context.Context) error {
 			outcome = "no longer survives the loss of a region"
 		}
 		if r.dry {
-			r.a.Say("namespace %s would be changed so that it %s", x.name, outcome)
+			r.a.Say("namespace %s would be changed so that it %s", x.Name, outcome)
 			continue
 		}
 		if err := r.setSurvival(ctx, x); err != nil {
-			return addHint(err, "all documents were written, but `survive` of namespace "+x.name+" was not confirmed; repeat the command")
+			return addHint(err, "all documents were written, but `survive` of namespace "+x.Name+" was not confirmed; repeat the command")
 		}
-		r.a.Say("namespace %s %s", x.name, outcome)
+		r.a.Say("namespace %s %s", x.Name, outcome)
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (r *applyRun) setSurvival(ctx context.Context, x applied) error {
 		case progress.GetDone() && req.GetDryRun():
 			req.DryRun = false
 		case progress.GetDone():
-			r.a.Warn(x.kind.Name(), x.name, progress.GetWarnings())
+			r.a.Warn(x.Kind.Name(), x.Name, progress.GetWarnings())
 			return nil
 		case !seen[progress.GetWaiting()]:
 			seen[progress.GetWaiting()], since = true, time.Now()

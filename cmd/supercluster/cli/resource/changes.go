@@ -18,7 +18,7 @@ import (
 // changes by itself.
 func showChanges(ctx context.Context, a *cli.App, c *cli.Client, all []applied) error {
 	for i, x := range all {
-		if !registry.IsResource(x.kind) {
+		if !registry.IsResource(x.Kind) {
 			if err := showBackend(a, x); err != nil {
 				return err
 			}
@@ -36,8 +36,8 @@ func showBackend(a *cli.App, x applied) error {
 	if x.diff != "" && a.Flags.Output == cli.OutputTable {
 		return a.PrintText([]byte(x.diff))
 	}
-	if x.origin != "" && !x.retired {
-		a.Say("instance %s is unchanged", x.name)
+	if x.Origin != "" && !x.retired {
+		a.Say("instance %s is unchanged", x.Name)
 	}
 	return nil
 }
@@ -45,14 +45,14 @@ func showBackend(a *cli.App, x applied) error {
 func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Flags.Timeout)
 	defer cancel()
-	kind := x.kind.Name()
+	kind := x.Kind.Name()
 	r, err := storedResource(ctx, c, *x)
 	var before []byte
 	switch {
 	case err == nil:
 		_, m, _, _ := Unwrap(r.GetResource())
 		if r.GetResource().GetCertificate().GetAcme() != nil { // the chain and the status are kept
-			if m, err = registry.Normal(x.kind, m); err != nil {
+			if m, err = registry.Normal(x.Kind, m); err != nil {
 				return err
 			}
 		}
@@ -62,24 +62,24 @@ func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) erro
 	case !fault.Is(err, fault.NotFound): // its namespace may be in the same file
 		return err
 	}
-	after, err := registry.Normal(x.kind, x.message)
+	after, err := registry.Normal(x.Kind, x.Message)
 	if err != nil {
 		return err
 	}
-	if described := registry.ResourceOf(x.kind, after); x.kind.Numbered() && aboutOf(described) == "" {
+	if described := registry.ResourceOf(x.Kind, after); x.Kind.Numbered() && aboutOf(described) == "" {
 		setAbout(described, aboutOf(r.GetResource())) // apply takes none away
 	}
-	x.showSurvival(registry.ResourceOf(x.kind, after).GetNamespace(), r.GetResource().GetNamespace())
+	x.showSurvival(registry.ResourceOf(x.Kind, after).GetNamespace(), r.GetResource().GetNamespace())
 	document.Scope{Tenant: registry.DefaultTenant, Namespace: registry.DefaultNamespace}.Fill(after)
 	text, err := Describe(kind, after)
 	if err != nil {
 		return err
 	}
-	name := kind + " " + x.name
-	if x.diff = string(diff.Diff(name, before, name+" of "+x.file, text)); x.diff != "" && a.Flags.Output == cli.OutputTable {
+	name := kind + " " + x.Name
+	if x.diff = string(diff.Diff(name, before, name+" of "+x.File, text)); x.diff != "" && a.Flags.Output == cli.OutputTable {
 		return a.PrintText([]byte(x.diff))
 	}
-	if hasSecrets(registry.ResourceOf(x.kind, x.message)) {
+	if hasSecrets(registry.ResourceOf(x.Kind, x.Message)) {
 		a.Say("%s has the same settings; its secrets cannot be compared, and will be replaced", name)
 		return nil
 	}
@@ -95,7 +95,7 @@ func hasSecrets(r *pb.Resource) bool {
 
 // storedResource reads the stored version of the record that a document describes.
 func storedResource(ctx context.Context, c *cli.Client, x applied) (*pb.GetResourceResponse, error) {
-	ref, err := registry.ResourceRef(registry.ResourceOf(x.kind, x.message))
+	ref, err := registry.ResourceRef(registry.ResourceOf(x.Kind, x.Message))
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func setAbout(r *pb.Resource, text string) {
 
 // applyAbout changes a tenant or namespace that exists, if a document has another description or other settings.
 func applyAbout(ctx context.Context, c *cli.Client, x applied, o *pb.WriteOptions) (string, error) {
-	in := registry.ResourceOf(x.kind, x.message)
+	in := registry.ResourceOf(x.Kind, x.Message)
 	unrestricted := in.GetNamespace().GetUnrestrictedVaultGrants()
 	bare := aboutOf(in) == "" && !unrestricted
 	if bare && in.GetNamespace() == nil {

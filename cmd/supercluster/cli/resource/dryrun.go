@@ -31,8 +31,8 @@ type serviceAt struct{ namespace, service string }
 func dryRun(ctx context.Context, a *cli.App, c *cli.Client, all []applied) error {
 	spaces, order := map[registry.NamespaceKey]*planned{}, []registry.NamespaceKey(nil)
 	for _, x := range all {
-		m, ok := x.message.(interface{ GetTenant() string })
-		if n, in := x.message.(interface{ GetNamespace() string }); ok && in {
+		m, ok := x.Message.(interface{ GetTenant() string })
+		if n, in := x.Message.(interface{ GetNamespace() string }); ok && in {
 			k := registry.NamespaceOf(m.GetTenant(), n.GetNamespace())
 			if spaces[k] == nil {
 				spaces[k] = &planned{routes: map[string]*pb.Route{}, targets: map[serviceAt]ir.Target{}, gateways: map[string]bool{}}
@@ -53,7 +53,7 @@ func dryRun(ctx context.Context, a *cli.App, c *cli.Client, all []applied) error
 }
 
 func (s *planned) add(x applied) {
-	switch m := x.message.(type) {
+	switch m := x.Message.(type) {
 	case *pb.Service:
 		t := s.targets[serviceAt{"", m.GetName()}]
 		t.Known, t.Protocol = true, m.GetProtocol()
@@ -122,7 +122,7 @@ func dryRunIn(ctx context.Context, a *cli.App, c *cli.Client, k registry.Namespa
 		return s.gateways[name]
 	}
 	for _, x := range s.policies {
-		a.Warn(x.kind.Name(), x.name, ir.PolicyWarnings(x.message.(registry.TrafficPolicy), targets, has))
+		a.Warn(x.Kind.Name(), x.Name, ir.PolicyWarnings(x.Message.(registry.TrafficPolicy), targets, has))
 	}
 	return err
 }

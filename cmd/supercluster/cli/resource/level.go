@@ -33,8 +33,8 @@ func (r *applyRun) checkFields(ctx context.Context, all []applied) error {
 	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 	defer cancel()
 	for _, x := range all {
-		if len(compat.Level8Fields(x.message)) > 0 {
-			return stopped(CheckFields(ctx, r.c, x.message), 0, len(all), x)
+		if len(compat.Level8Fields(x.Message)) > 0 {
+			return stopped(CheckFields(ctx, r.c, x.Message), 0, len(all), x)
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
@@ -12,9 +14,9 @@ import (
 	"supercluster/registry/access"
 )
 
-// space is the namespace that a document needs; false: none.
-func (x *applied) space() (registry.NamespaceKey, bool) {
-	switch m := x.message.(type) {
+// spaceOf is the namespace that a document needs; false: none.
+func spaceOf(message proto.Message) (registry.NamespaceKey, bool) {
+	switch m := message.(type) {
 	case *pb.Tenant:
 		return registry.NamespaceKey{}, false
 	case *pb.Namespace:
@@ -32,7 +34,7 @@ func (x *applied) space() (registry.NamespaceKey, bool) {
 func checkPlaces(ctx context.Context, a *cli.App, c *cli.Client, all []applied) error {
 	missing := map[registry.NamespaceKey]string{} // why, by namespace; empty: it is there
 	for _, x := range all {
-		switch m := x.message.(type) {
+		switch m := x.Message.(type) {
 		case *pb.Tenant:
 			missing[registry.NamespaceOf(m.GetName(), "")] = ""
 		case *pb.Namespace:
@@ -41,7 +43,7 @@ func checkPlaces(ctx context.Context, a *cli.App, c *cli.Client, all []applied) 
 	}
 	var problems []string
 	for _, x := range all {
-		k, needed := x.space()
+		k, needed := spaceOf(x.Message)
 		if !needed {
 			continue
 		}
@@ -54,7 +56,7 @@ func checkPlaces(ctx context.Context, a *cli.App, c *cli.Client, all []applied) 
 			missing[k] = why
 		}
 		if why != "" {
-			problems = append(problems, fmt.Sprintf("%s:%d: %s %s: %s", x.file, x.line, x.kind.Name(), x.name, why))
+			problems = append(problems, fmt.Sprintf("%s:%d: %s %s: %s", x.File, x.Line, x.Kind.Name(), x.Name, why))
 		}
 	}
 	if len(problems) > 0 {

@@ -52,7 +52,7 @@ func CheckSafeReturn(ctx context.Context, c *cli.Client, req *pb.SetSurvivalRequ
 
 // checkOmissions rejects the documents that omit a stored protection, which a server of release 0.5.0 would remove.
 func (r *applyRun) checkOmissions(ctx context.Context, all []applied) error {
-	omitting := slices.DeleteFunc(slices.Clone(all), func(x applied) bool { return !registry.OmitsProtection(x.message) })
+	omitting := slices.DeleteFunc(slices.Clone(all), func(x applied) bool { return !registry.OmitsProtection(x.Message) })
 	call, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 	defer cancel()
 	if len(omitting) == 0 || !r.c.RunsPreviousRelease(call) {
@@ -78,21 +78,21 @@ func checkOmission(ctx context.Context, c *cli.Client, x applied) error {
 	if err != nil {
 		return err
 	}
-	written := registry.ResourceOf(x.kind, x.message)
+	written := registry.ResourceOf(x.Kind, x.Message)
 	route := got.GetResource().GetService().GetMetadata()[registry.RouteMark]
 	if route != "" && route == written.GetService().GetMetadata()[registry.RouteMark] { // the URLs in `to` state whether it has TLS
 		return nil
 	}
-	if err := registry.KeepVersions(got.GetResource().GetSecret(), x.message); err != nil {
+	if err := registry.KeepVersions(got.GetResource().GetSecret(), x.Message); err != nil {
 		return err
 	}
 	dropSmallLimits(got.GetResource().GetSecret())
 	harmless := slices.Concat(removalsOf(written), removalsOf(registry.Replacement(got.GetResource())))
 	for _, field := range removalsOf(registry.Replacement(written)) {
 		if !slices.ContainsFunc(harmless, func(name string) bool { return strings.HasPrefix(field+".", name+".") }) {
-			return fault.Field(x.kind.Name()+"."+field, "is omitted, so the write would remove it").
+			return fault.Field(x.Kind.Name()+"."+field, "is omitted, so the write would remove it").
 				WithHint("copy it from `supercluster get %s %s`; if the removal is intended, add `remove: [%s]`",
-					x.kind.Name(), x.item().Name, field)
+					x.Kind.Name(), x.Item().Name, field)
 		}
 	}
 	return nil
@@ -117,5 +117,5 @@ func checkPutOmission(ctx context.Context, c *cli.Client, kind string, m proto.M
 	if !registry.OmitsProtection(m) || !c.RunsPreviousRelease(ctx) {
 		return nil
 	}
-	return checkOmission(ctx, c, applied{kind: record.KindNamed(kind), message: m})
+	return checkOmission(ctx, c, applied{Kind: record.KindNamed(kind), Message: m})
 }

@@ -53,7 +53,7 @@ func newPruner(r *applyRun) *pruner {
 	p := &pruner{r: r, documents: map[registry.Ref]bool{}}
 	p.services, p.guardsIn = map[registry.Ref]*serviceView{}, map[registry.NamespaceKey][]guard{}
 	for i := range r.all {
-		p.documents[r.all[i].item().Ref] = true
+		p.documents[r.all[i].Item().Ref] = true
 	}
 	return p
 }

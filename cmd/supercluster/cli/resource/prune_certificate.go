@@ -39,8 +39,8 @@ func (p *pruner) reasonToKeepCertificate(ref registry.Ref) string {
 func (p *pruner) readGateways(ctx context.Context) error {
 	p.gateways = &gatewayUses{naming: map[registry.Ref]registry.Ref{}, denied: map[registry.NamespaceKey]bool{}}
 	for i := range p.r.all {
-		if m, ok := p.r.all[i].message.(*pb.Gateway); ok {
-			p.gateways.add(p.r.all[i].item().Ref, m)
+		if m, ok := p.r.all[i].Message.(*pb.Gateway); ok {
+			p.gateways.add(p.r.all[i].Item().Ref, m)
 		}
 	}
 	namespaces, err := p.visibleNamespaces(ctx)

@@ -71,8 +71,8 @@ func isEntry(ref registry.Ref) bool {
 // guards omits the stored policies that the caller may not list.
 func (p *pruner) guards(ctx context.Context, in registry.NamespaceKey, leaving map[registry.Ref]bool) (all []guard, err error) {
 	for i, x := range p.r.all {
-		if ir.IsGuard(x.kind) && x.item().NamespaceKey == in {
-			all = append(all, guard{x.item(), &p.r.all[i]})
+		if ir.IsGuard(x.Kind) && x.Item().NamespaceKey == in {
+			all = append(all, guard{x.Item(), &p.r.all[i]})
 		}
 	}
 	for _, name := range registry.ResourceKinds() {
@@ -99,7 +99,7 @@ func (p *pruner) checkSuccessors(ctx context.Context, g guard, guards []guard, o
 		return err
 	}
 	for _, x := range p.r.all {
-		next := x.item()
+		next := x.Item()
 		if next.Kind != old.Kind || next.NamespaceKey != old.NamespaceKey || slices.ContainsFunc(guards, func(o guard) bool {
 			return o.Kind == g.Kind && (o.target() == next.Ref || next.Kind == record.KindRoute && entrancesOf(next)[0].has(o))
 		}) {
@@ -121,7 +121,7 @@ func (p *pruner) checkSuccessors(ctx context.Context, g guard, guards []guard, o
 			return fault.New(fault.Invalid, "%s: %s", p.title(g.Ref), text).
 				WithHint("write such a policy for %s first, or delete this one", p.title(next.Ref))
 		}
-		return fault.New(fault.Invalid, "%s", g.document.problem(text)).WithHint("change the target too, or remove the policy from the files")
+		return fault.New(fault.Invalid, "%s", g.document.Problem(text)).WithHint("change the target too, or remove the policy from the files")
 	}
 	return nil
 }

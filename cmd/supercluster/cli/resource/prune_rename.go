@@ -28,17 +28,17 @@ func (r *applyRun) renameHint(ctx context.Context, x *applied, message string) s
 	if !r.prune || m == nil {
 		return ""
 	}
-	old := x.item().Ref
+	old := x.Item().Ref
 	old.Name = m[1]
-	if slices.ContainsFunc(r.all, func(y applied) bool { return y.name == old.Name && y.item().Ref == old }) {
+	if slices.ContainsFunc(r.all, func(y applied) bool { return y.Name == old.Name && y.Item().Ref == old }) {
 		return ""
 	}
 	if state, err := r.set.get(ctx, memberOf(old)); err != nil || !state.GetMember() {
 		return ""
 	}
 	change := fmt.Sprintf("remove the credentials of %q", old.Name)
-	if tp, ok := x.message.(registry.TrafficPolicy); ok {
-		change = fmt.Sprintf("change the target of %q to a %s that does not exist", old.Name, spareTargetKind(x.kind, tp.GetTarget()))
+	if tp, ok := x.Message.(registry.TrafficPolicy); ok {
+		change = fmt.Sprintf("change the target of %q to a %s that does not exist", old.Name, spareTargetKind(x.Kind, tp.GetTarget()))
 	}
 	return fmt.Sprintf("--prune deletes %q only after writing. To rename it without a gap, copy the old and the new document into a separate file, "+
 		"%s, apply that file with --at-once and without --prune, and run this command again", old.Name, change)
@@ -80,7 +80,7 @@ func (p *pruner) bridgeMovedGuards(ctx context.Context, obsolete []registry.Ref,
 		all = append(all, x)
 		if at := slices.IndexFunc(exposing, func(g movedGuard) bool { return g.document == &r.all[i] }); at >= 0 {
 			all = append(all, exposing[at].bridge())
-			p.bridges = append(p.bridges, all[len(all)-1].item().Ref)
+			p.bridges = append(p.bridges, all[len(all)-1].Item().Ref)
 		}
 	}
 	r.all = all
@@ -91,10 +91,10 @@ func (p *pruner) bridgeMovedGuards(ctx context.Context, obsolete []registry.Ref,
 		bridge := g.bridge()
 		together := func(s applyStep) bool {
 			refs := membersOf(s.documents)
-			return s.transaction && slices.Contains(refs, g.after.Ref) && slices.Contains(refs, bridge.item().Ref)
+			return s.transaction && slices.Contains(refs, g.after.Ref) && slices.Contains(refs, bridge.Item().Ref)
 		}
 		if !slices.ContainsFunc(steps, together) {
-			return nil, fault.New(fault.Invalid, "%s", g.document.problem("its new target leaves "+g.exposes+" unprotected until that is pruned")).
+			return nil, fault.New(fault.Invalid, "%s", g.document.Problem("its new target leaves "+g.exposes+" unprotected until that is pruned")).
 				WithHint("give the policy a new name too, so that the old one is pruned last, or delete %s first", g.exposes)
 		}
 	}
@@ -112,7 +112,7 @@ func (g movedGuard) bridge() applied {
 	name := fmt.Sprintf("%.40s-until-pruned-%x", g.before.Name, sum[:4])
 	m.Set(fields.ByName("name"), protoreflect.ValueOfString(name))
 	x := g.document
-	return applied{kind: x.kind, document: x.document, name: name, message: m.Interface(), file: x.file, line: x.line}
+	return applied{Kind: x.Kind, Name: name, Message: m.Interface(), File: x.File, Line: x.Line}
 }
 
 // exposingGuards returns the moved policies that an obsolete route or gateway needs.
@@ -151,17 +151,17 @@ func (p *pruner) movedGuards(ctx context.Context) (moved []movedGuard, err error
 	var guards []*applied
 	filled := map[place]bool{}
 	for i, x := range p.r.all {
-		if tp, ok := x.message.(registry.TrafficPolicy); ok && ir.IsGuard(x.kind) {
-			guards, filled[place{x.kind, registry.TargetOf(tp)}] = append(guards, &p.r.all[i]), true
+		if tp, ok := x.Message.(registry.TrafficPolicy); ok && ir.IsGuard(x.Kind) {
+			guards, filled[place{x.Kind, registry.TargetOf(tp)}] = append(guards, &p.r.all[i]), true
 		}
 	}
 	for _, x := range guards {
-		stored, err := p.currentItem(ctx, x.item().Ref)
+		stored, err := p.currentItem(ctx, x.Item().Ref)
 		if err != nil {
 			return nil, err
 		}
-		if tp, ok := stored.Message.(registry.TrafficPolicy); ok && !filled[place{x.kind, registry.TargetOf(tp)}] {
-			moved = append(moved, movedGuard{x, stored, x.item(), routeOrGateway(stored.NamespaceKey, tp.GetTarget()), ""})
+		if tp, ok := stored.Message.(registry.TrafficPolicy); ok && !filled[place{x.Kind, registry.TargetOf(tp)}] {
+			moved = append(moved, movedGuard{x, stored, x.Item(), routeOrGateway(stored.NamespaceKey, tp.GetTarget()), ""})
 		}
 	}
 	return moved, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -22,33 +23,33 @@ func (r *applyRun) claimBackends(ctx context.Context, all []applied) ([]applied,
 	foreign, notes := map[registry.Ref]bool{}, map[registry.Ref][]string{}
 	for i := range all {
 		x := &all[i]
-		if x.origin == "" {
+		if x.Origin == "" {
 			continue
 		}
-		service, _ := x.service()
-		if x.kind == record.KindService { // it precedes its instances
+		service, _ := x.Service()
+		if x.Kind == record.KindService { // it precedes its instances
 			stored, err := r.readBackends(ctx, service)
 			if err != nil {
-				return nil, addHint(err, x.problem("the service must be read first")+"; nothing was written")
+				return nil, addHint(err, x.Problem("the service must be read first")+"; nothing was written")
 			}
-			r.backends[service], stored.wanted = stored, x.message.(*pb.Service)
+			r.backends[service], stored.wanted = stored, x.Message.(*pb.Service)
 			found.addIfAny(x, r.claimService(ctx, stored))
-			found.addIfAny(x, r.checkTLSLevel(ctx, x.message.(*pb.Service)))
+			found.addIfAny(x, r.checkTLSLevel(ctx, x.Message.(*pb.Service)))
 			continue
 		}
-		ref, wanted := x.item().Ref, x.message.(*pb.Instance)
+		ref, wanted := x.Item().Ref, x.Message.(*pb.Instance)
 		stored := r.backends[service].instance(wanted.GetId())
 		if stored != nil && !isMarked(stored, service.Name) && !r.adopts(ctx, ref) {
 			foreign[ref] = true
 			notes[service] = append(notes[service], fmt.Sprintf("instance %s was registered by someone else, and stays as it is", ref.Name))
 		} else if r.diff {
-			x.diff = string(diff.Diff("instance "+x.name, backendText(stored), "instance "+x.name+" of "+x.file, backendText(wanted)))
+			x.diff = string(diff.Diff("instance "+x.Name, backendText(stored), "instance "+x.Name+" of "+x.File, backendText(wanted)))
 		}
 	}
 	if len(found.texts) > 0 {
 		return nil, addHint(fault.List(found.kind, found.texts), "nothing was written")
 	}
-	all = slices.DeleteFunc(all, func(x applied) bool { return x.origin != "" && foreign[x.item().Ref] })
+	all = slices.DeleteFunc(all, func(x applied) bool { return x.Origin != "" && foreign[x.Item().Ref] })
 	r.warnOfBackends(ctx, all, notes)
 	return r.handOver(ctx, all), nil
 }
@@ -127,19 +128,19 @@ func (r *applyRun) warnOfBackends(ctx context.Context, all []applied, notes map[
 	}
 	federated, wanted := map[registry.NamespaceKey]bool{}, map[registry.Ref][]string{}
 	for _, x := range all {
-		if x.kind == record.KindPlacement {
-			federated[x.item().NamespaceKey] = true
+		if x.Kind == record.KindPlacement {
+			federated[x.Item().NamespaceKey] = true
 		}
-		if in, ok := x.message.(*pb.Instance); ok && x.origin != "" {
-			service, _ := x.service()
+		if in, ok := x.Message.(*pb.Instance); ok && x.Origin != "" {
+			service, _ := x.Service()
 			wanted[service] = append(wanted[service], in.GetId())
 		}
 	}
 	for i := range all {
 		x := &all[i]
-		service := serviceOfRoute(x.item().Ref)
+		service := docfile.ServiceOfRoute(x.Item().Ref)
 		stored := r.backends[service]
-		if x.kind != record.KindRoute || stored == nil {
+		if x.Kind != record.KindRoute || stored == nil {
 			continue
 		}
 		if _, known := federated[service.NamespaceKey]; !known {
@@ -151,8 +152,8 @@ func (r *applyRun) warnOfBackends(ctx context.Context, all []applied, notes map[
 		if x.onlyHere = slices.ContainsFunc(wanted[service], onlyHere); x.onlyHere && federated[service.NamespaceKey] {
 			notes[service] = append(notes[service], registry.TakeoverWarning)
 		}
-		x.warnings = slices.Concat(x.warnings, notes[service])
-		x.ownWarnings = x.warnings
+		x.Warnings = slices.Concat(x.Warnings, notes[service])
+		x.ownWarnings = x.Warnings
 	}
 }
 

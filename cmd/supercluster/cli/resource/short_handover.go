@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -16,30 +17,30 @@ import (
 func (r *applyRun) handOver(ctx context.Context, all []applied) []applied {
 	wanted := map[registry.Ref][]*pb.Instance{}
 	for _, x := range all {
-		if in, ok := x.message.(*pb.Instance); ok && x.origin != "" {
-			service, _ := x.service()
+		if in, ok := x.Message.(*pb.Instance); ok && x.Origin != "" {
+			service, _ := x.Service()
 			wanted[service] = append(wanted[service], in)
 		}
 	}
 	for _, x := range slices.Clone(all) {
-		stored := r.backends[serviceOfRoute(x.item().Ref)]
-		if x.kind != record.KindRoute || !stored.isWanted() {
+		stored := r.backends[docfile.ServiceOfRoute(x.Item().Ref)]
+		if x.Kind != record.KindRoute || !stored.isWanted() {
 			continue
 		}
 		instances, serving := wanted[stored.ref], false
 		for _, in := range stored.local {
 			switch {
 			case slices.ContainsFunc(instances, func(w *pb.Instance) bool { return w.GetId() == in.GetId() }):
-			case stored.changesTLS() && isMarked(in, x.name):
+			case stored.changesTLS() && isMarked(in, x.Name):
 				all = append(all, retired(&x, stored.ref, in))
 			case isServing(in):
 				serving = true
 			}
 		}
 		if len(instances) > 0 && len(instances[0].GetChecks()) > 0 {
-			presume(instances, r.formerBackends(ctx, x.item(), stored), serving)
+			presume(instances, r.formerBackends(ctx, x.Item(), stored), serving)
 			if !serving && stored.needsPresumption(instances) && r.isBelowLevel(ctx, record.LevelSurvival) {
-				r.a.Warn(x.kind.Name(), x.name, []string{"its requests fail with 503 until the first result of the check, " +
+				r.a.Warn(x.Kind.Name(), x.Name, []string{"its requests fail with 503 until the first result of the check, " +
 					"because keeping backends in service during this edit requires feature level 8"})
 			}
 		}
@@ -122,26 +123,25 @@ func (s *storedBackends) changesTLS() bool {
 // retired returns an instance with a check that never passes. That takes it out of service in the transaction that
 // changes the service, which cannot delete it.
 func retired(route *applied, service registry.Ref, in *pb.Instance) applied {
-	x := route.generate(record.KindInstance, &pb.Instance{
+	x := route.Generate(record.KindInstance, &pb.Instance{
 		Tenant: service.Tenant, Namespace: service.Namespace, Service: service.Name, Id: in.GetId(),
 		Address: in.GetAddress(), Port: in.GetPort(), Metadata: in.GetMetadata(),
 		Checks: []*pb.Check{{Id: "retired", Type: pb.CheckType_CHECK_TYPE_TTL}},
 	}, "to")
-	x.retired = true
-	return x
+	return applied{Entry: x, retired: true}
 }
 
 // noteTakeover moves the server's warning about a generated service to its route.
 func noteTakeover(all []*applied) {
 	federated := map[registry.Ref]bool{}
 	for _, x := range all {
-		if i := slices.Index(x.warnings, registry.TakeoverWarning); i >= 0 && x.origin != "" {
-			x.warnings, federated[x.item().Ref] = slices.Delete(x.warnings, i, i+1), true
+		if i := slices.Index(x.Warnings, registry.TakeoverWarning); i >= 0 && x.Origin != "" {
+			x.Warnings, federated[x.Item().Ref] = slices.Delete(x.Warnings, i, i+1), true
 		}
 	}
 	for _, x := range all {
-		if x.onlyHere && federated[serviceOfRoute(x.item().Ref)] && !slices.Contains(x.warnings, registry.TakeoverWarning) {
-			x.warnings = append(x.warnings, registry.TakeoverWarning)
+		if x.onlyHere && federated[docfile.ServiceOfRoute(x.Item().Ref)] && !slices.Contains(x.Warnings, registry.TakeoverWarning) {
+			x.Warnings = append(x.Warnings, registry.TakeoverWarning)
 		}
 	}
 }

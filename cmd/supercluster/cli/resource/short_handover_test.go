@@ -40,12 +40,12 @@ func TestPresume(t *testing.T) {
 
 func TestNoteTakeover_MovesTheWarningToTheRoute(t *testing.T) {
 	for _, onlyHere := range []bool{true, false} {
-		route := applied{kind: record.KindRoute, name: "shop", message: &pb.Route{Name: "shop"}, onlyHere: onlyHere}
-		service := route.generate(record.KindService, &pb.Service{Name: "shop"}, "to")
-		service.warnings = []string{registry.TakeoverWarning}
+		route := applied{Kind: record.KindRoute, Name: "shop", Message: &pb.Route{Name: "shop"}, onlyHere: onlyHere}
+		service := applied{Entry: route.Generate(record.KindService, &pb.Service{Name: "shop"}, "to")}
+		service.Warnings = []string{registry.TakeoverWarning}
 		noteTakeover([]*applied{&service, &route})
-		if len(service.warnings) > 0 || slices.Contains(route.warnings, registry.TakeoverWarning) != onlyHere {
-			t.Errorf("only here: %t: service %q, route %q", onlyHere, service.warnings, route.warnings)
+		if len(service.Warnings) > 0 || slices.Contains(route.Warnings, registry.TakeoverWarning) != onlyHere {
+			t.Errorf("only here: %t: service %q, route %q", onlyHere, service.Warnings, route.Warnings)
 		}
 	}
 }

@@ -44,13 +44,13 @@ func (r *applyRun) planRemoval(ctx context.Context, deleted []registry.Ref) (*re
 	}
 	routes := slices.DeleteFunc(slices.Clone(deleted), func(ref registry.Ref) bool { return ref.Kind != record.KindRoute })
 	for _, x := range r.all {
-		item := x.item()
+		item := x.Item()
 		m.documents[item.Ref] = !x.retired
-		if service, ok := x.service(); ok && x.origin != "" {
+		if service, ok := x.Service(); ok && x.Origin != "" {
 			m.short[service] = true
-		} else if x.kind == record.KindInstance {
+		} else if x.Kind == record.KindInstance {
 			m.filled[service] = true
-		} else if x.kind == record.KindRoute {
+		} else if x.Kind == record.KindRoute {
 			routes = append(routes, item.Ref)
 		}
 	}
@@ -59,7 +59,7 @@ func (r *applyRun) planRemoval(ctx context.Context, deleted []registry.Ref) (*re
 		return m, nil
 	}
 	for _, x := range r.all {
-		m.noteUser(x.item())
+		m.noteUser(x.Item())
 	}
 	return m, m.findUsers(ctx, deleted)
 }

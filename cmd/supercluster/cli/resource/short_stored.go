@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
@@ -83,7 +84,7 @@ func (r *applyRun) readBackends(ctx context.Context, service registry.Ref) (*sto
 func (r *applyRun) findBackends(ctx context.Context, routes []registry.Ref) error {
 	listed := map[registry.NamespaceKey]map[string]bool{}
 	for _, route := range routes {
-		service := serviceOfRoute(route)
+		service := docfile.ServiceOfRoute(route)
 		if r.backends[service] != nil {
 			continue
 		}

@@ -70,7 +70,8 @@ func (b *builtinRun) runFiles(cmd *cobra.Command) error {
 		p.Gateway = standalone.SiteGateway
 	}
 	region, report, err := standalone.New(standalone.Config{
-		App: b.app, Paths: b.engine.files, DataDir: b.engine.dataDir, SurviveInvalid: b.engine.surviveInvalid, Proxy: p,
+		ReadFile: b.app.ReadFile, Remark: b.app.Remark,
+		Paths: b.engine.files, DataDir: b.engine.dataDir, SurviveInvalid: b.engine.surviveInvalid, Proxy: p,
 		CheckOnly: b.engine.checkOnly, Reload: b.reloads.files, Reloaded: b.reloaded, Consumers: b.consumers, Log: b.log,
 	})
 	b.warn(report)

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -60,7 +60,7 @@ func (c *configuration) listeners(p Proxy) []*pb.GatewayListener {
 }
 
 // movesHosts reports whether an edit of a route can change which certificates a proxy needs.
-func (c *configuration) movesHosts(p Proxy, before, after resource.Document) bool {
+func (c *configuration) movesHosts(p Proxy, before, after docfile.Document) bool {
 	a, b := before.Resource().GetRoute(), after.Resource().GetRoute()
 	return len(c.listeners(p)) > 0 && (!slices.Equal(a.GetHosts(), b.GetHosts()) || !slices.Equal(a.GetListeners(), b.GetListeners()))
 }

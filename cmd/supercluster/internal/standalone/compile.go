@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/document"
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -25,11 +25,11 @@ type configuration struct {
 	keys    map[record.Key]bool
 	// partial is set if ordered and keys have only the records that differ from the previous version.
 	partial bool
-	texts   []resource.Text
+	texts   []docfile.Text
 	// confined is set if the gateway may lack listeners that the texts have.
 	confined bool
 	// guards are the policies that protect.
-	guards  []resource.Document
+	guards  []docfile.Document
 	hazards hazards
 	// namespaces starts with that of the proxy.
 	namespaces []registry.NamespaceKey
@@ -59,7 +59,7 @@ func randomID() (id [16]byte) {
 }
 
 // compile validates documents, which are in write order, and converts them to records.
-func compile(docs []resource.Document, p Proxy, key *envelope.Key, previous *configuration) (*configuration, error) {
+func compile(docs []docfile.Document, p Proxy, key *envelope.Key, previous *configuration) (*configuration, error) {
 	c := &configuration{keys: map[record.Key]bool{}, repeated: map[registry.Ref]bool{}, lastID: previous.lastID, sealed: map[registry.Ref]sealedCertificate{}}
 	c.addNamespaces(docs, p.Namespace, previous.view)
 	// The write has no time, so a certificate that has expired is a warning and does not prevent a restart.
@@ -84,7 +84,7 @@ func compile(docs []resource.Document, p Proxy, key *envelope.Key, previous *con
 		return nil, fault.Field("--gateway", "the files have no gateway %q in namespace %q", p.Gateway, p.Namespace.Namespace).
 			WithHint("add a document with `kind: gateway`, or use --listen")
 	}
-	c.Documents = len(slices.DeleteFunc(slices.Clone(docs), resource.Document.Generated))
+	c.Documents = len(slices.DeleteFunc(slices.Clone(docs), docfile.Document.Generated))
 	c.Gateway, c.Warnings = p.Gateway, warnings(c.view, docs, p)
 	c.findHazards(docs)
 	return c, nil
@@ -92,7 +92,7 @@ func compile(docs []resource.Document, p Proxy, key *envelope.Key, previous *con
 
 // addNamespaces creates the view with the default namespace, that of the proxy and those of the documents. They keep
 // the IDs that they have in the previous view, because the keys of all other records contain them.
-func (c *configuration) addNamespaces(docs []resource.Document, own registry.NamespaceKey, previous *registry.View) {
+func (c *configuration) addNamespaces(docs []docfile.Document, own registry.NamespaceKey, previous *registry.View) {
 	all := []registry.NamespaceKey{registry.NamespaceOf("", ""), own}
 	for _, d := range docs {
 		if d.Kind == record.KindTenant {
@@ -133,7 +133,7 @@ func (c *configuration) addNamespaces(docs []resource.Document, own registry.Nam
 }
 
 // add validates a document and adds its records. It replaces the message with the stored form, which has the defaults.
-func (c *configuration) add(draft *registry.Draft, d *resource.Document, p Proxy, previous *configuration) error {
+func (c *configuration) add(draft *registry.Draft, d *docfile.Document, p Proxy, previous *configuration) error {
 	if err := checkKind(d.Kind); err != nil || !d.Transactional() {
 		return err
 	}

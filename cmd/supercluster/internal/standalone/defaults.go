@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/api/document/docfile"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
@@ -58,7 +58,7 @@ func (r *Region) siblingDirs() (all []string) {
 }
 
 // gatewaysOf lists the gateways in the namespace of the proxy.
-func (p Proxy) gatewaysOf(docs []resource.Document) (names []string) {
+func (p Proxy) gatewaysOf(docs []docfile.Document) (names []string) {
 	for _, d := range docs {
 		if d.Kind == record.KindGateway && d.NamespaceKey == p.Namespace {
 			names = append(names, d.Name)
@@ -69,7 +69,7 @@ func (p Proxy) gatewaysOf(docs []resource.Document) (names []string) {
 }
 
 // loneGateway returns the gateway of a proxy whose flags name none. A running proxy cannot change the one that it serves.
-func (p Proxy) loneGateway(docs []resource.Document, serves string) (string, error) {
+func (p Proxy) loneGateway(docs []docfile.Document, serves string) (string, error) {
 	switch names := p.gatewaysOf(docs); {
 	case len(names) == 0:
 		return "", fault.Field("--listen", "is required, because the files have no gateway in namespace %q", p.Namespace.Namespace).

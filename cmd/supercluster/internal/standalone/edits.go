@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/ir"
@@ -20,23 +20,23 @@ import (
 const maxEdited = 16
 
 // edited returns a partial configuration if the files differ from the current ones only by edits of routes, or else nil.
-func (r *Region) edited(texts []resource.Text) *configuration {
+func (r *Region) edited(texts []docfile.Text) *configuration {
 	was := r.current
-	if was.confined || !slices.EqualFunc(was.texts, texts, func(a, b resource.Text) bool { return a.Path == b.Path }) {
+	if was.confined || !slices.EqualFunc(was.texts, texts, func(a, b docfile.Text) bool { return a.Path == b.Path }) {
 		return nil
 	}
 	c := *was
 	c.partial, c.texts, c.ordered, c.keys = true, texts, nil, map[record.Key]bool{}
 	draft := registry.NewDraft(c.view, true, registry.Write{NewID: randomID, ProbesSockets: true})
-	var all, replaced []resource.Document
+	var all, replaced []docfile.Document
 	for n, text := range texts {
 		if bytes.Equal(was.texts[n].Data, text.Data) {
 			continue
 		}
 		before, after, line := differingDocuments(was.texts[n].Data, text.Data)
-		old, docs := resource.ReadPart(text.Path, before, line, r.options()), resource.ReadPart(text.Path, after, line, r.options())
+		old, docs := docfile.ReadPart(text.Path, before, line, r.options()), docfile.ReadPart(text.Path, after, line, r.options())
 		old, docs = withoutSameBackends(old, docs)
-		sameRoute := func(a, b resource.Document) bool {
+		sameRoute := func(a, b docfile.Document) bool {
 			return a.Kind == record.KindRoute && a.Ref == b.Ref && !c.repeated[a.Ref] && !c.movesHosts(r.cfg.Proxy, a, b) &&
 				(len(c.guards) == 0 || samePath(a.Resource().GetRoute(), b.Resource().GetRoute()))
 		}
@@ -67,18 +67,18 @@ func (r *Region) edited(texts []resource.Text) *configuration {
 }
 
 // withoutSameBackends removes the services and instances for which `to` stands, if an edit changes none of them.
-func withoutSameBackends(old, docs []resource.Document) (_, _ []resource.Document) {
-	if !slices.EqualFunc(old, docs, func(a, b resource.Document) bool {
+func withoutSameBackends(old, docs []docfile.Document) (_, _ []docfile.Document) {
+	if !slices.EqualFunc(old, docs, func(a, b docfile.Document) bool {
 		return a.Generated() == b.Generated() && (!a.Generated() || proto.Equal(a.Message, b.Message))
 	}) {
 		return old, docs
 	}
-	return slices.DeleteFunc(old, resource.Document.Generated), slices.DeleteFunc(docs, resource.Document.Generated)
+	return slices.DeleteFunc(old, docfile.Document.Generated), slices.DeleteFunc(docs, docfile.Document.Generated)
 }
 
 // losesGuard reports whether another route takes requests from an edited one without its policies. The warning
 // belongs to the document of that other route.
-func (c *configuration) losesGuard(d resource.Document) bool {
+func (c *configuration) losesGuard(d docfile.Document) bool {
 	edited := d.Resource().GetRoute()
 	others := slices.Collect(c.view.RoutesOnHosts(d.NamespaceKey, edited.GetHosts()))
 	overlaps := ir.OverlapsOf([]*pb.Route{edited}, slices.Values(others))

@@ -2,7 +2,6 @@ package standalone
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -11,7 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/cmd/supercluster/cli"
+	"supercluster/api/document/docfile"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -33,7 +32,10 @@ func write(t testing.TB, path, text string) {
 }
 
 func open(path string) (*Region, error) {
-	r, _, err := New(Config{App: &cli.App{Err: io.Discard}, Paths: []string{path}, Proxy: Proxy{Namespace: registry.NamespaceOf("", "")}, Log: slog.New(slog.DiscardHandler)})
+	r, _, err := New(Config{
+		ReadFile: os.ReadFile, Remark: docfile.Discard,
+		Paths: []string{path}, Proxy: Proxy{Namespace: registry.NamespaceOf("", "")}, Log: slog.New(slog.DiscardHandler),
+	})
 	if err == nil {
 		r.store.replace(r.current, nil)
 	}

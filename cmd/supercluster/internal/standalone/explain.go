@@ -3,7 +3,6 @@ package standalone
 import (
 	"cmp"
 	"context"
-	"io"
 	"log/slog"
 	"slices"
 
@@ -11,10 +10,9 @@ import (
 	"google.golang.org/grpc"
 
 	"supercluster/api/core"
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
-	"supercluster/cmd/supercluster/cli"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/envoyconf"
@@ -24,24 +22,25 @@ import (
 type Explainer struct{ region *Region }
 
 // NewExplainer reads the files. It accepts what depends on the flags or the machine of a proxy, and only warns of hazards.
-func NewExplainer(a *cli.App, paths []string, in registry.NamespaceKey) (Explainer, error) {
+func NewExplainer(paths []string, in registry.NamespaceKey, readFile docfile.ReadFile, remark docfile.Remark) (Explainer, error) {
 	everywhere, err := envoyconf.ParseAllowedPaths("", []string{"/"})
 	if err != nil {
 		return Explainer{}, err
 	}
 	cfg := Config{
-		App: a, Paths: paths, CheckOnly: true, Log: slog.New(slog.DiscardHandler), Proxy: Proxy{Namespace: in, Paths: everywhere, unknown: true},
+		ReadFile: readFile, Remark: remark, Paths: paths, CheckOnly: true, Log: slog.New(slog.DiscardHandler),
+		Proxy: Proxy{Namespace: in, Paths: everywhere, unknown: true},
 	}
 	r, _, err := New(cfg)
 	if err == nil && r.current.needsSite(in) {
 		r.cfg.Proxy.Gateway, r.cfg.Proxy.Site = SiteGateway, &Site{Email: "operator@example.org"}
-		r.current, err = r.compile(&cli.App{Err: io.Discard}, r.current.texts, nil)
+		r.current, err = r.compile(r.current.texts, nil, docfile.Discard)
 	}
 	if err != nil {
 		return Explainer{}, err
 	}
 	for _, warning := range r.current.hazards.warnings() {
-		a.Remark("warning: %s", warning)
+		remark("warning: %s", warning)
 	}
 	return Explainer{r}, nil
 }
@@ -51,7 +50,7 @@ func (c *configuration) needsSite(in registry.NamespaceKey) bool {
 	for range c.view.Gateways(in.Tenant, in.Namespace) {
 		return false
 	}
-	return slices.ContainsFunc(c.guards, func(d resource.Document) bool {
+	return slices.ContainsFunc(c.guards, func(d docfile.Document) bool {
 		t := targetOf(d)
 		return t.Kind == pb.TargetKind_TARGET_KIND_GATEWAY && t.Name == SiteGateway
 	})

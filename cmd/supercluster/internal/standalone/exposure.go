@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 )
@@ -163,13 +163,13 @@ func narrower(e, was entrance, host string, requests []ir.Request) bool {
 
 // retired reports whether a policy only shields a service from requests that no longer reach it, because their route was deleted.
 // That does not hold for access, since another service can have the same backends.
-func (x *exposure) retired(d resource.Document, was, receiver entrance) bool {
+func (x *exposure) retired(d docfile.Document, was, receiver entrance) bool {
 	_, access := d.Message.(*pb.Access)
 	return !access && targetOf(d).Kind == pb.TargetKind_TARGET_KIND_SERVICE && !x.edited[receiver.route] &&
 		x.now.named[routeKey{was.NamespaceKey, was.title}] == nil
 }
 
-func (x *exposure) report(to hazards, d resource.Document, receiver entrance, what string) {
+func (x *exposure) report(to hazards, d docfile.Document, receiver entrance, what string) {
 	title, known := receiver.title, x.next.hazards
 	if known[hazard{d.Ref, targetOf(d).String()}]+known[hazard{d.Ref, title}]+to[hazard{d.Ref, "requests of " + title}] == "" {
 		to.add(d, "requests of "+title, fmt.Sprintf("no longer applies to %s, which now forwards %s that it protected: "+

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/api/document/docfile"
 	"supercluster/internal/base/fault"
 )
 
@@ -27,7 +27,7 @@ type snapshot []fileState
 
 // examine returns the state of the files that some paths stand for. Reading them reports any error.
 func examine(paths []string) (s snapshot) {
-	files, _ := resource.Files(paths)
+	files, _ := docfile.Files(paths)
 	for _, path := range files {
 		info, _ := os.Stat(path)
 		s = append(s, fileState{path, info})

@@ -13,8 +13,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
@@ -100,7 +100,7 @@ func accessLogs(m proto.Message) (all []*pb.AccessLog) {
 }
 
 // logWarnings names the access logs that this user could not open. It creates no file.
-func logWarnings(docs []resource.Document) (all []string) {
+func logWarnings(docs []docfile.Document) (all []string) {
 	const write = 2 // see access(2)
 	for _, d := range docs {
 		for _, l := range accessLogs(d.Message) {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -25,7 +25,7 @@ type hazard struct {
 // hazards has the text for each.
 type hazards map[hazard]string
 
-func (h hazards) add(d resource.Document, cause, text string) {
+func (h hazards) add(d docfile.Document, cause, text string) {
 	h[hazard{d.Ref, cause}] = d.Describe(text)
 }
 
@@ -68,7 +68,7 @@ func withheld(t *pb.Transform) (all []string) {
 	return all
 }
 
-func targetOf(d resource.Document) registry.TargetKey {
+func targetOf(d docfile.Document) registry.TargetKey {
 	return registry.TargetOf(d.Message.(registry.TrafficPolicy))
 }
 
@@ -150,7 +150,7 @@ func byTarget(all []entrance) map[registry.TargetKey][]entrance {
 }
 
 // findHazards examines the documents of a valid configuration.
-func (c *configuration) findHazards(docs []resource.Document) {
+func (c *configuration) findHazards(docs []docfile.Document) {
 	c.hazards = hazards{}
 	exists, listeners := map[registry.Ref]bool{}, map[string]bool{}
 	for _, d := range docs {
@@ -197,7 +197,7 @@ func (c *configuration) findHazards(docs []resource.Document) {
 }
 
 // checkBypassed finds a route that reaches the backends of a policy's unused service under another name, as with `to`.
-func (c *configuration) checkBypassed(d resource.Document, used map[registry.TargetKey][]entrance) {
+func (c *configuration) checkBypassed(d docfile.Document, used map[registry.TargetKey][]entrance) {
 	addresses := func(t registry.TargetKey) (all []string) {
 		if s, ok := c.view.Service(t.Service(t.Name)); ok && t.Kind == pb.TargetKind_TARGET_KIND_SERVICE {
 			for _, in := range s.Instances {
@@ -213,7 +213,7 @@ func (c *configuration) checkBypassed(d resource.Document, used map[registry.Tar
 			continue
 		}
 		for _, e := range entrances {
-			applies := func(g resource.Document) bool { return g.Kind == d.Kind && slices.Contains(e.targets, targetOf(g)) }
+			applies := func(g docfile.Document) bool { return g.Kind == d.Kind && slices.Contains(e.targets, targetOf(g)) }
 			if !slices.ContainsFunc(c.guards, applies) {
 				c.hazards.add(d, e.title, fmt.Sprintf("nothing leads to service %q, and %s reaches its backends without the policy: "+
 					"correct its target, or remove the policy", t.Name, e.title))

@@ -2,14 +2,13 @@ package standalone
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"supercluster/cmd/supercluster/cli"
+	"supercluster/api/document/docfile"
 	"supercluster/registry"
 )
 
@@ -27,7 +26,8 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	return &site{t, Config{
-		App: &cli.App{Err: io.Discard}, Paths: []string{t.TempDir()}, DataDir: filepath.Join(t.TempDir(), "data"),
+		ReadFile: os.ReadFile, Remark: docfile.Discard,
+		Paths: []string{t.TempDir()}, DataDir: filepath.Join(t.TempDir(), "data"),
 		Proxy: Proxy{Namespace: registry.NamespaceOf("", "")}, Log: slog.New(slog.DiscardHandler),
 	}}
 }

@@ -12,9 +12,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"supercluster/api/document"
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/health"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -37,8 +36,10 @@ const (
 
 // Config configures a Region.
 type Config struct {
-	// App reads the files.
-	App *cli.App
+	// ReadFile reads the files of Paths.
+	ReadFile docfile.ReadFile
+	// Remark receives the warnings that are not part of a Report.
+	Remark docfile.Remark
 	// Paths are files and directories, as for `apply`.
 	Paths []string
 	Proxy Proxy
@@ -136,18 +137,18 @@ func (r *Region) load(files snapshot) (*configuration, error) {
 	if err := files.check(r.cfg.CheckOnly); err != nil {
 		return nil, err
 	}
-	texts, err := resource.ReadTexts(r.cfg.App, r.cfg.Paths)
+	texts, err := docfile.ReadTexts(r.cfg.Paths, r.cfg.ReadFile)
 	if err != nil {
 		return nil, err
 	}
-	err = resource.RequireAllRead(r.cfg.Paths)
+	err = docfile.RequireAllRead(r.cfg.Paths)
 	if r.incomplete = err != nil; r.incomplete {
 		return nil, err
 	}
 	if c := r.edited(texts); c != nil {
 		return c, nil
 	}
-	c, err := r.compile(r.cfg.App, texts, nil)
+	c, err := r.compile(texts, nil, r.cfg.Remark)
 	if err != nil || !r.started() {
 		return c, err
 	}
@@ -157,9 +158,9 @@ func (r *Region) load(files snapshot) (*configuration, error) {
 
 func (r *Region) started() bool { return r.current.texts != nil }
 
-// compile validates the contents of the files. a receives the remarks of the parser. If only is set, the gateway has no other sockets.
-func (r *Region) compile(a *cli.App, texts []resource.Text, only []socket) (*configuration, error) {
-	docs, err := resource.Read(a, texts, r.options())
+// compile validates the contents of the files. If only is set, the gateway has no other sockets.
+func (r *Region) compile(texts []docfile.Text, only []socket, remark docfile.Remark) (*configuration, error) {
+	docs, err := docfile.Read(texts, r.options(), remark)
 	switch p := &r.cfg.Proxy; {
 	case err != nil:
 	case p.Site != nil:
@@ -191,9 +192,9 @@ func (r *Region) compile(a *cli.App, texts []resource.Text, only []socket) (*con
 	return c, acmeRegion{r}.check(c)
 }
 
-func (r *Region) options() resource.Options {
+func (r *Region) options() docfile.Options {
 	p := r.cfg.Proxy
-	return resource.Options{Scope: document.Scope{Tenant: p.Namespace.Tenant, Namespace: p.Namespace.Namespace}, Adjust: p.adjust}
+	return docfile.Options{Scope: document.Scope{Tenant: p.Namespace.Tenant, Namespace: p.Namespace.Namespace}, Adjust: p.adjust}
 }
 
 // Ready is closed when the health checks have their first results, and the proxy can connect.

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -42,7 +42,7 @@ func (r *Region) follow(ctx context.Context) {
 	idle := func() (complete bool) {
 		saving.Do(func() {
 			r.keepSaved()
-			complete = r.incomplete && resource.RequireAllRead(r.cfg.Paths) == nil
+			complete = r.incomplete && docfile.RequireAllRead(r.cfg.Paths) == nil
 		})
 		return complete || r.portsFreed()
 	}
@@ -69,7 +69,7 @@ func (r *Region) follow(ctx context.Context) {
 // Confirm says that the proxy has started with the current configuration, which is then saved. It is called once, after Ready.
 func (r *Region) Confirm() {
 	for _, warning := range r.save() {
-		r.cfg.App.Remark("warning: %s", warning)
+		r.cfg.Remark("warning: %s", warning)
 	}
 	r.opened = socketsOf(r.current.gateway(r.cfg.Proxy))
 	close(r.confirmed)
@@ -89,7 +89,7 @@ func (r *Region) FallBack(ctx context.Context, reason error) (Report, bool) {
 		warnings = append([]string{r.startsWithSaved()}, r.apply(ctx).Warnings...)
 	}
 	for _, warning := range warnings {
-		r.cfg.App.Remark("warning: %s", warning)
+		r.cfg.Remark("warning: %s", warning)
 	}
 	if !usable {
 		return Report{}, false

@@ -10,15 +10,15 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/registry"
 	"supercluster/registry/valid"
 )
 
 // checkRepeated finds what the last of the documents with one name takes away from the others. It may add to them, and
 // change what does not protect, such as the backends of a route.
-func (c *configuration) checkRepeated(versions []resource.Document) {
+func (c *configuration) checkRepeated(versions []docfile.Document) {
 	if len(versions) == 0 {
 		return
 	}
@@ -31,7 +31,7 @@ func (c *configuration) checkRepeated(versions []resource.Document) {
 	}
 }
 
-func (c *configuration) lost(earlier, later resource.Document) []string {
+func (c *configuration) lost(earlier, later docfile.Document) []string {
 	if protects(earlier.Item) && targetOf(earlier) != targetOf(later) {
 		return []string{"the protection of " + targetOf(earlier).String()}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/routing"
 	"supercluster/registry"
 	"supercluster/registry/policy"
@@ -199,13 +199,13 @@ func listenerPairs(before, now *table) (all [][2]string) {
 // comparison has the policies of two configurations.
 type comparison struct {
 	// kept has the protecting policies whose targets the edit has not changed, and present all of them after it, by target.
-	kept, present map[registry.TargetKey][]resource.Document
+	kept, present map[registry.TargetKey][]docfile.Document
 	unchanged     map[registry.Ref]bool
 }
 
-func comparePolicies(before, now []resource.Document) comparison {
-	type index = map[registry.TargetKey][]resource.Document
-	x, had := comparison{index{}, index{}, map[registry.Ref]bool{}}, map[registry.Ref]resource.Document{}
+func comparePolicies(before, now []docfile.Document) comparison {
+	type index = map[registry.TargetKey][]docfile.Document
+	x, had := comparison{index{}, index{}, map[registry.Ref]bool{}}, map[registry.Ref]docfile.Document{}
 	for _, d := range before {
 		had[d.Ref] = d
 	}
@@ -220,9 +220,9 @@ func comparePolicies(before, now []resource.Document) comparison {
 }
 
 // protectedBy reports whether an entrance has a policy, an equal one, or one of its kind that the edit has written in its place.
-func (x comparison) protectedBy(d resource.Document, was, e entrance) bool {
+func (x comparison) protectedBy(d docfile.Document, was, e entrance) bool {
 	return slices.ContainsFunc(e.targets, func(t registry.TargetKey) bool {
-		return slices.ContainsFunc(x.present[t], func(g resource.Document) bool {
+		return slices.ContainsFunc(x.present[t], func(g docfile.Document) bool {
 			return g.Kind == d.Kind && strictness(g) >= strictness(d) &&
 				(!x.unchanged[g.Ref] && !slices.Contains(was.targets, t) || len(differing(d.Message, g.Message, "name", "target")) == 0)
 		})
@@ -230,7 +230,7 @@ func (x comparison) protectedBy(d resource.Document, was, e entrance) bool {
 }
 
 // strictness ranks access policies: one admits only clients that authenticate, only listed ones, or all but some.
-func strictness(d resource.Document) int {
+func strictness(d docfile.Document) int {
 	a, _ := d.Message.(*pb.Access)
 	if a.GetJwt() != nil || a.GetApiKey() != nil || a.GetBasic() != nil || a.GetLogin() != nil || a.GetExternal() != nil {
 		return 2
@@ -239,7 +239,7 @@ func strictness(d resource.Document) int {
 }
 
 // opened returns the policies that protected the requests of an entrance, and without which a receiver forwards them.
-func (x comparison) opened(was, receiver entrance) (all []resource.Document) {
+func (x comparison) opened(was, receiver entrance) (all []docfile.Document) {
 	if receiver.route.GetRedirect() != nil || receiver.route.GetAnswer() != nil {
 		return nil
 	}
@@ -254,7 +254,7 @@ func (x comparison) opened(was, receiver entrance) (all []resource.Document) {
 }
 
 // hostsAround returns the hosts of some routes, with the wildcards to which their requests can fall through.
-func hostsAround(routes []resource.Document) []string {
+func hostsAround(routes []docfile.Document) []string {
 	all := []string{"*"}
 	for _, d := range routes {
 		for _, host := range d.Resource().GetRoute().GetHosts() {

@@ -4,15 +4,15 @@ import (
 	"context"
 	"encoding/pem"
 	"fmt"
-	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -23,7 +23,8 @@ func servedDuring(t *testing.T, before, after string, describe func(*registry.Vi
 	path, in := filepath.Join(t.TempDir(), "lb.yaml"), registry.NamespaceOf("", "")
 	write(t, path, before)
 	r, _, err := New(Config{
-		App: &cli.App{Err: io.Discard}, Paths: []string{path}, Proxy: Proxy{Namespace: in, Gateway: "edge"}, Log: slog.New(slog.DiscardHandler),
+		ReadFile: os.ReadFile, Remark: docfile.Discard,
+		Paths: []string{path}, Proxy: Proxy{Namespace: in, Gateway: "edge"}, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)

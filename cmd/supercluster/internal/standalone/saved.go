@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,8 +14,7 @@ import (
 	"strings"
 	"syscall"
 
-	"supercluster/cmd/supercluster/cli"
-	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/api/document/docfile"
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/errtext"
 )
@@ -28,8 +26,8 @@ const savedSuffix = ".saved"
 
 type savedFile struct {
 	// ID is that of the proxy, unless it derives from the paths.
-	ID    string          `json:"id,omitempty"`
-	Texts []resource.Text `json:"texts"`
+	ID    string         `json:"id,omitempty"`
+	Texts []docfile.Text `json:"texts"`
 	// Sockets is set if the proxy applied the texts only in part, and has those that it could open before.
 	Sockets []socket `json:"sockets,omitempty"`
 }
@@ -97,7 +95,7 @@ func (r *Region) saveApplied(ctx context.Context, rejections []string) (warnings
 	return r.save()
 }
 
-func (r *Region) encodeSaved(texts []resource.Text, only []socket) []byte {
+func (r *Region) encodeSaved(texts []docfile.Text, only []socket) []byte {
 	texts = slices.Clone(texts)
 	for i := range texts {
 		texts[i].Path = absolute(texts[i].Path)
@@ -164,7 +162,7 @@ func (r *Region) first() (*configuration, error) {
 	}
 	if err != nil && (saved == nil || r.cfg.CheckOnly) {
 		for _, text := range warnings {
-			r.cfg.App.Remark("warning: %s", text)
+			r.cfg.Remark("warning: %s", text)
 		}
 		return nil, err
 	}
@@ -185,7 +183,7 @@ func (r *Region) restore(next *configuration) (saved *configuration, warnings []
 	file, err := r.readSaved()
 	texts := file.Texts
 	if texts != nil && (next == nil || len(next.guards)+len(next.hazards) > 0 && !slices.EqualFunc(next.texts, texts, sameText)) {
-		saved, err = r.compile(&cli.App{Err: io.Discard}, texts, file.Sockets)
+		saved, err = r.compile(texts, file.Sockets, docfile.Discard)
 	}
 	if err != nil {
 		return nil, []string{fmt.Sprintf("cannot use the saved configuration %s: %s", r.savedPath(), errtext.Of(err))}

@@ -1,14 +1,12 @@
 package standalone
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
-	"supercluster/cmd/supercluster/cli"
-	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/api/document/docfile"
 	"supercluster/internal/base/fault"
 )
 
@@ -38,13 +36,13 @@ func (r *Region) checkUnserved(c *configuration) error {
 	return err
 }
 
-func sameText(a, saved resource.Text) bool {
+func sameText(a, saved docfile.Text) bool {
 	return absolute(a.Path) == saved.Path && slices.Equal(a.Data, saved.Data)
 }
 
 // outline compiles files without what depends on the flags and on other files. It returns nil if they are invalid even so.
-func (r *Region) outline(texts []resource.Text) *configuration {
-	docs, err := resource.Read(&cli.App{Err: io.Discard}, texts, r.options())
+func (r *Region) outline(texts []docfile.Text) *configuration {
+	docs, err := docfile.Read(texts, r.options(), docfile.Discard)
 	if err != nil {
 		return nil
 	}
@@ -72,7 +70,7 @@ func (r *Region) explicitID() string {
 
 // savedForOtherPaths returns the newest configuration that has one of the files of c, and that a proxy with the same explicit
 // ID, or also without one, has saved.
-func (r *Region) savedForOtherPaths(c *configuration) (path string, texts []resource.Text) {
+func (r *Region) savedForOtherPaths(c *configuration) (path string, texts []docfile.Text) {
 	if r.cfg.DataDir == "" {
 		return "", nil
 	}
@@ -90,7 +88,7 @@ func (r *Region) savedForOtherPaths(c *configuration) (path string, texts []reso
 			}
 			at := filepath.Join(dir, entry.Name())
 			saved, _ := readSavedFile(at)
-			if saved.ID == r.explicitID() && slices.ContainsFunc(saved.Texts, func(t resource.Text) bool { return files[t.Path] }) {
+			if saved.ID == r.explicitID() && slices.ContainsFunc(saved.Texts, func(t docfile.Text) bool { return files[t.Path] }) {
 				path, texts, newest = at, saved.Texts, info.ModTime()
 			}
 		}

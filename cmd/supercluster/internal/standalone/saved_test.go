@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli"
 )
 
 var renamed = strings.Replace(admin, "admin", "renamed", 1)
@@ -45,11 +44,11 @@ func TestProblems_PolicyWithoutTarget(t *testing.T) {
 }
 
 func TestExplainer_GatewayOfTheFlag(t *testing.T) {
-	s, remarks := newSite(t), new(strings.Builder)
+	s := newSite(t)
 	s.write("a.yaml", admin, web, guard("kind: gateway, name: "+SiteGateway))
-	e, err := NewExplainer(&cli.App{Err: remarks}, s.Paths, s.Proxy.Namespace)
-	if err != nil || remarks.Len() > 0 {
-		t.Fatalf("error %v, remarks %s", err, remarks)
+	e, err := NewExplainer(s.Paths, s.Proxy.Namespace, s.ReadFile, t.Errorf) // a remark fails the test
+	if err != nil {
+		t.Fatal(err)
 	}
 	got, err := e.ExplainRoute(t.Context(), &pb.ExplainRouteRequest{Host: "a.example", Path: "/"})
 	if err != nil || !strings.Contains(got.String(), "login") {

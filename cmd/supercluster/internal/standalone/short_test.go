@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/registry"
 )
 
@@ -20,7 +20,7 @@ func TestShort_TakesTheSettingsOfAServiceDocument(t *testing.T) {
 		"tls: {insecure_skip_verify: true}": {{Sni: "app.test", InsecureSkipVerify: true}, {InsecureSkipVerify: true}},
 	} {
 		text := documents("{kind: service, name: shop, protocol: grpc, "+settings+"}", route)
-		docs, err := resource.Read(s.App, []resource.Text{{Path: "a.yaml", Data: []byte(text)}}, (&Region{cfg: s.Config}).options())
+		docs, err := docfile.Read([]docfile.Text{{Path: "a.yaml", Data: []byte(text)}}, (&Region{cfg: s.Config}).options(), s.Remark)
 		if err != nil || len(docs) != 3 {
 			t.Fatal(settings, docs, err)
 		}

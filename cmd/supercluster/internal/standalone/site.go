@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -23,7 +23,7 @@ type Site struct {
 }
 
 // text returns the document of the gateway.
-func (s *Site) text() resource.Text {
+func (s *Site) text() docfile.Text {
 	type object = map[string]any
 	acme := object{"email": s.Email, "accept_terms": true, "directory": s.Directory, "ca": s.CA}
 	listeners := []object{
@@ -36,16 +36,16 @@ func (s *Site) text() resource.Text {
 			object{"name": "https-ipv6", "address": "::", "port": 443, "protocol": "https", "acme": acme})
 	}
 	data, _ := json.Marshal(object{"kind": "gateway", "name": SiteGateway, "listeners": listeners}) // these types always encode
-	return resource.Text{Path: "--acme", Data: data}
+	return docfile.Text{Path: "--acme", Data: data}
 }
 
 // withSite adds the gateway of --acme to the documents of the files.
-func (r *Region) withSite(docs []resource.Document) ([]resource.Document, error) {
-	if i := slices.IndexFunc(docs, func(d resource.Document) bool { return d.Kind == record.KindGateway }); i >= 0 {
+func (r *Region) withSite(docs []docfile.Document) ([]docfile.Document, error) {
+	if i := slices.IndexFunc(docs, func(d docfile.Document) bool { return d.Kind == record.KindGateway }); i >= 0 {
 		return nil, fault.New(fault.Invalid, "%s", docs[i].Describe("cannot be used with --acme, which generates the gateway")).
 			WithHint("remove the gateway, or omit the flag and set `acme` on its listener")
 	}
-	gateway, err := resource.Read(r.cfg.App, []resource.Text{r.cfg.Proxy.Site.text()}, r.options())
+	gateway, err := docfile.Read([]docfile.Text{r.cfg.Proxy.Site.text()}, r.options(), r.cfg.Remark)
 	if err != nil {
 		_, reason, _ := strings.Cut(err.Error(), "acme.")
 		if field, problem, ok := strings.Cut(reason, ": "); ok {
@@ -54,7 +54,7 @@ func (r *Region) withSite(docs []resource.Document) ([]resource.Document, error)
 		return nil, err
 	}
 	docs = append(docs, gateway...)
-	slices.SortStableFunc(docs, func(x, y resource.Document) int { return registry.CompareDocuments(x.Kind, y.Kind) })
+	slices.SortStableFunc(docs, func(x, y docfile.Document) int { return registry.CompareDocuments(x.Kind, y.Kind) })
 	return docs, nil
 }
 

@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/policy"
@@ -19,7 +19,7 @@ import (
 )
 
 // warnings lists what is valid but probably not intended.
-func warnings(v *registry.View, docs []resource.Document, p Proxy) []string {
+func warnings(v *registry.View, docs []docfile.Document, p Proxy) []string {
 	routes, exists := map[registry.NamespaceKey][]*pb.Route{}, map[registry.Ref]bool{}
 	for _, d := range docs {
 		if exists[d.Ref] = true; d.Kind == record.KindRoute {
@@ -71,7 +71,7 @@ func warnings(v *registry.View, docs []resource.Document, p Proxy) []string {
 }
 
 // usedServices returns the services to which routes and listeners lead.
-func usedServices(docs []resource.Document) map[registry.TargetKey]bool {
+func usedServices(docs []docfile.Document) map[registry.TargetKey]bool {
 	used := map[registry.TargetKey]bool{}
 	for _, d := range docs {
 		var all []registry.TargetKey

@@ -1,4 +1,4 @@
-package resource
+package docfile
 
 import (
 	"bytes"
@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"supercluster/api/document"
-	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
 )
@@ -32,11 +31,11 @@ func RequireAllRead(paths []string) error {
 		WithHint("specify it with another -f; to leave it out, move it elsewhere or start its name with a dot")
 }
 
-// warnOfUnread is RequireAllRead for a use that removes nothing.
-func warnOfUnread(a *cli.App, paths []string) error {
+// WarnOfUnread is RequireAllRead for a use that removes nothing.
+func WarnOfUnread(paths []string, remark Remark) error {
 	unread, err := findUnread(paths)
 	for _, problem := range unread {
-		a.Remark("warning: %s; specify it with another -f", problem)
+		remark("warning: %s; specify it with another -f", problem)
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package resource
+package docfile
 
 import (
 	"io/fs"
@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"supercluster/api/document"
-	"supercluster/cmd/supercluster/cli"
 )
 
 // yamlExample matches a YAML code block that starts with a document for apply.
@@ -17,7 +16,7 @@ var yamlExample = regexp.MustCompile("(?sm)^```yaml\n(kind: .*?)^```")
 
 // Every document in the YAML examples of the manual passes the validation that apply runs locally.
 func TestExamplesOfManual(t *testing.T) {
-	manual, found := os.DirFS("../../../../docs"), map[string]int{}
+	manual, found := os.DirFS("../../../docs"), map[string]int{}
 	err := fs.WalkDir(manual, ".", func(page string, _ fs.DirEntry, err error) error {
 		if err != nil || path.Ext(page) != ".md" {
 			return err
@@ -43,7 +42,7 @@ func checkExamples(t *testing.T, page, text string) (found int) {
 		}
 		docs, err := document.Parse(page, []byte(block[1]))
 		if err == nil {
-			_, err = prepare(&cli.Client{}, docs)
+			_, err = Prepare(docs, document.Scope{})
 		}
 		if err != nil {
 			t.Errorf("%v in\n%s", err, block[1])
