@@ -13,12 +13,12 @@ import (
 	"supercluster/api/document"
 	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/cmd/supercluster/internal/standalone"
 	"supercluster/internal/testutil/fuzzing"
 	"supercluster/internal/testutil/testca"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/haproxy"
 	"supercluster/migrate/nginx"
+	"supercluster/proxy/standalone"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 )

@@ -9,7 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/cmd/supercluster/internal/standalone"
+	"supercluster/proxy/standalone"
 	"supercluster/registry"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/cmd/supercluster/internal/standalone"
 	"supercluster/internal/base/fault"
 	"supercluster/proxy"
+	"supercluster/proxy/standalone"
 )
 
 // acmeFlags are the flags of `proxy run` that generate a gateway for HTTPS.

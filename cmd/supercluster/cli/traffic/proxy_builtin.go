@@ -16,11 +16,11 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/cmd/supercluster/internal/standalone"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/heapgoal"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/proxy"
+	"supercluster/proxy/standalone"
 	"supercluster/xds/resources"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/cmd/supercluster/internal/standalone"
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/proxy"
+	"supercluster/proxy/standalone"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
 	"supercluster/xds/envoyconf"
