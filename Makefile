@@ -1,23 +1,28 @@
-# SuperCluster. `make` lists the targets.
+# SuperCluster. `make` lists the common targets, and `make help-all` the others.
 SHELL := /bin/bash
 TOOL  := go tool -modfile=tools/go.mod
 PKGS  := ./...
 BENCH ?= write
-PGO   ?= $(CURDIR)/tools/server.pgo
 SEEDS ?= 12
 FROM  ?= 1
 DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
-# The compiler settings of deploy/build.sh, so that benchmarks measure what ships. The chaos program shares the compiled packages.
-RELEASE_FLAGS = -trimpath -buildvcs=false -pgo="$(PGO)"
+include tools/lean.mk
 CHAOS = CGO_ENABLED=0 go run $(RELEASE_FLAGS) ./chaos
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots docs race lint format-check vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-survival chaos-bugs chaos-scenes chaos-power chaos-operator chaos-data chaos-moves soak tools clean
+.PHONY: help help-all lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots docs race lint format-check vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-survival chaos-bugs chaos-scenes chaos-power chaos-operator chaos-data chaos-moves soak tools clean
 
-help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
+# `make help` shows these targets. Keep them to twelve.
+COMMON := help-all|run|demo|build|quick|test|test-integration|test-full|lint|docs|generate|clean
+list_targets = grep -hE '^[a-z-]+:.*\#\# ' $(MAKEFILE_LIST) | grep $(1) -E '^($(COMMON)):' | awk -F ':.*\#\# ' '{printf "  make %-22s %s\n", $$1, $$2}'
+
+help:
+	@$(call list_targets)
+
+help-all: ## list the other targets: further test suites, benchmarks, fault injection and packaging
+	@$(call list_targets,-v)
 
 run: lean-build ## build bin/supercluster without optimizations and start a development region
 	bin/supercluster dev
@@ -34,35 +39,10 @@ build: ## build an optimized bin/supercluster, as in the packages
 quick: ## lint the changed packages and run their unit tests: BASE=COMMIT make quick
 	@tools/quick.sh
 
-# `make run` and the tests share one set of compiled packages, and compile them as cheaply as possible: without a
-# profile, with fewer garbage collections, without debug information or inlining, and without cgo, like the releases.
-# LEAN=0 restores the last three, to reuse the packages that a plain `go test` has compiled.
-# -trimpath lets clones and worktrees share them too.
-# INLINED keeps inlining in the standard library, in the linters, and where a test counts allocations that depend on it.
-INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
-LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
-# Many compilers and linkers run at once. Each uses the least CPU time with one thread, and if it collects garbage only at a limit.
-LEAN_FLAGS += '-toolexec=env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1500MiB'
-# gRPC's debug pages, which nothing serves, call methods by name. That makes the linker keep every method of every type.
-LEAN_FLAGS += -tags=grpcnotrace
-TIERS := $(addprefix tier-,long long-commands long-node long-engines long-federation long-chaos comparisons counts \
-	race race-suites race-servers race-federation race-operator race-commands race-node race-regions race-survival \
-	race-survival-rest race-proxy race-controller seeds seeds-consul seeds-operator)
-TESTS := quick format-check vet analyze lean-build released demo test test-integration test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
-$(TESTS): PGO := off
-$(TESTS): export GOGC := 400
-ifneq ($(LEAN),0)
-$(TESTS): export CGO_ENABLED := 0
-$(TESTS): export GOFLAGS := $(shell go env GOFLAGS) $(LEAN_FLAGS)
-endif
-
-lean-build: build # keeps the settings above out of the environment of `make run`
+lean-build: build # keeps the settings of tools/lean.mk out of the environment of `make run`
 
 released: # the previous release, from which tests upgrade
 	tools/released.sh bin/supercluster-previous
-
-lean-flags: # for .ci/run, in which the linters and tools share these packages too
-	@echo "$(LEAN_FLAGS)"
 
 test: tools build ## run the unit tests and the end-to-end suite
 	tools/test.sh
@@ -71,7 +51,7 @@ test-integration: tools build ## run the integration tests; DIRS="api/server tes
 	tools/test.sh $(if $(DIRS),run integration $(DIRS),integration)
 
 test-all: test ## make test, then the integration tests, and the race detector on region, federation, xds and proxy
-	tools/test.sh all
+	tools/test.sh integration race-core
 
 test-ui: tools build ## test the web UI in Chromium; SHORT=1 skips the tests that are tagged @long
 	tools/ui.sh test
@@ -100,16 +80,13 @@ clients-check: ## lint and type-check the Python, Node.js and Rust libraries
 	tools/clients.sh lint
 
 test-full: ## run every test, in parts of at most 40 minutes (as root): PART=chaos runs one, PART=list names them, and PART=changed BASE=COMMIT runs those that a change concerns
-	@tools/full.sh $(PART)
+	@tools/test.sh parts -goflags "$(LEAN_GOFLAGS)" $(PART)
 
-$(TIERS): tier-%: tools build # for the parts of test-full
-	tools/test.sh $*
-
-fuzz: ## run each fuzz target: make fuzz FUZZTIME=1m FUZZ=regexp
+fuzz: ## run each fuzz target: make fuzz FUZZTIME=1m FUZZ=regexp SHARD=1/2
 	tools/fuzz.sh
 
 cover: tools ## report the coverage of each package, including what end-to-end tests reach in the server
-	tools/test.sh cover
+	tools/cover.sh
 
 test-etcd: build ## run etcd's own tests/common against bin/supercluster
 	cd conformance/etcd && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -vet=off -ldflags=-w -timeout 30m -v .

@@ -25,16 +25,16 @@ func TestScenes_AreInAPartOfTestFull(t *testing.T) {
 		}
 		return string(text)
 	}
-	parts, recipes := read("../tools/full.sh"), ""
+	parts, recipes := read("../internal/dev/testrun/parts.go"), ""
 	for _, rule := range regexp.MustCompile(`(?m)^([a-z-]+):.*\n((?:\t.*\n)+)`).FindAllStringSubmatch(read("../Makefile"), -1) {
-		if regexp.MustCompile(`(?m)^[^|\n]+\|[^|\n]+\| ` + rule[1] + `\s`).MatchString(parts) {
+		if regexp.MustCompile(`make: +"` + rule[1] + `[ "]`).MatchString(parts) {
 			recipes += strings.ReplaceAll(rule[2], "\n", " ")
 		}
 	}
 	recipes = strings.ReplaceAll(recipes, "$(CHAOS)", "./chaos")
 	for _, s := range scenes {
 		if s.about != "" && !strings.Contains(recipes, "./chaos "+s.name+" ") {
-			t.Errorf("no part in tools/full.sh runs the scenario %s", s.name)
+			t.Errorf("no part of test-full runs the scenario %s", s.name)
 		}
 	}
 }

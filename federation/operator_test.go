@@ -12,22 +12,22 @@ import (
 
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/operator"
+	"supercluster/internal/testutil/scale"
 )
+
+const usualOperatorSeeds = 30
 
 // revealingSeeds always run, because each reaches a state that the first 30 do not.
 var revealingSeeds = []int{39, 60, 118, 161, 172, 209, 223, 233, 1045, 1056, 1064}
 
-// TestOperatorActions runs 30 seeds, or as many as SUPERCLUSTER_OPERATOR_SEEDS says, and a third as many with
-// moves, takeovers, retirements and joins. Two thirds as many have traffic and regions that fail halfway.
+// TestOperatorActions runs 30 seeds, and a third as many with moves, takeovers, retirements and joins.
+// Two thirds as many have traffic and regions that fail halfway.
 func TestOperatorActions(t *testing.T) {
-	seeds := 30
+	seeds := usualOperatorSeeds
 	if testing.Short() {
 		seeds = 1
 	}
-	if given := numbersIn(t, "SUPERCLUSTER_OPERATOR_SEEDS"); len(given) > 0 {
-		seeds = given[0]
-	}
-	runOperatorSeeds(t, seeds)
+	runOperatorSeeds(t, scale.Seeds(t, seeds))
 }
 
 func numbersIn(t *testing.T, variable string) (all []int) {
@@ -88,9 +88,9 @@ func runOperatorSeeds(t *testing.T, seeds int) {
 			for _, a := range plan.Actions[:failure.Steps] {
 				ids = append(ids, fmt.Sprint(a.ID))
 			}
-			t.Errorf("%s\n\nrerun: SUPERCLUSTER_OPERATOR_SEEDS=%d SUPERCLUSTER_OPERATOR_ACTIONS='%s' "+
-				"go test -tags integration,full ./federation -run 'TestOperatorActions/^%[2]d$'",
-				failure, seed, strings.Join(ids, " "))
+			t.Errorf("%s\n\nrerun: SUPERCLUSTER_SEED_SCALE=%d SUPERCLUSTER_OPERATOR_ACTIONS='%s' "+
+				"go test -tags integration,full ./federation -run 'TestOperatorActions/^%d$'",
+				failure, seed/usualOperatorSeeds+1, strings.Join(ids, " "), seed)
 		})
 	}
 	for _, a := range tried {

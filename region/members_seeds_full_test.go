@@ -3,22 +3,19 @@
 package region
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 
+	"supercluster/internal/testutil/scale"
 	"supercluster/region/record"
 )
 
 // Nodes are added, replaced and removed under writes, while one is cut off and some or all lose their power, with snapshots from every other entry to never.
-// No term has two leaders, no replica votes twice, no acknowledged write is lost, and every change ends. MEMBER_SEEDS is the number of seeds.
+// No term has two leaders, no replica votes twice, no acknowledged write is lost, and every change ends.
 func TestMembers_Seeds(t *testing.T) {
-	seeds, _ := strconv.Atoi(os.Getenv("MEMBER_SEEDS"))
-	together(t, cmp.Or(seeds, 4), func(t *testing.T, seed int) {
+	together(t, scale.Seeds(t, 4), func(t *testing.T, seed int) {
 		s := newSite(t, uint64(seed))
 		s.tuning = []Tuning{{SnapshotEvery: 2, LogTail: 5}, {SnapshotEvery: 10, LogTail: 5}, {SnapshotEvery: 50, LogTail: 20}, {}}[seed%4]
 		s.found([]string{"n1", "n2", "n3"}[:min(3, 1+s.random.IntN(5))]...)

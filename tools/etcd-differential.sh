@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Sends the same random requests to etcd and to SuperCluster, and compares responses, errors and events.
-# SUPERCLUSTER_ETCD_SEEDS sets the number of seeds. With -update, it also records etcd's responses for `make test`.
+# SUPERCLUSTER_SEED_SCALE multiplies the 100 seeds. With -update, it also records etcd's responses for `make test`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 if [ -z "${SUPERCLUSTER_ETCD:-}" ]; then

@@ -3,6 +3,7 @@
 #
 #   FUZZTIME=1m       the time for each target, or a number of inputs such as 1000x
 #   FUZZ=REGEXP       selects targets by PACKAGE/NAME, such as migrate/nginx/FuzzImport
+#   SHARD=I/N         divides the sorted targets into N equal runs, and selects the Ith
 #   FUZZWORKERS=N     the number of processes; the default is one for each core
 #   FUZZCOVER=PATTERN the packages whose coverage guides the search, such as supercluster/...; the default is that of the target
 #
@@ -18,6 +19,13 @@ targets=$(grep -rEo --include='*_test.go' --exclude-dir='.?*' --exclude-dir=node
   echo "no fuzz target matches FUZZ=${FUZZ:-}" >&2
   exit 2
 }
+shard=${SHARD:-1/1}
+if [[ ! $shard =~ ^[1-9][0-9]*/[1-9][0-9]*$ ]] || [ "${shard%/*}" -gt "${shard#*/}" ]; then
+  echo "SHARD=$shard is not a shard: use I/N with I from 1 to N, such as 1/2" >&2
+  exit 2
+fi
+# Neighbors stay together, because the targets of a package share one binary.
+targets=$(awk -v i="${shard%/*}" -v n="${shard#*/}" -v all="$(wc -l <<<"$targets")" 'int((NR - 1) * n / all) + 1 == i' <<<"$targets")
 corpus=$(go env GOCACHE)/fuzz/$(go list -m)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -18,8 +18,12 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache: false
       - id: list
-        run: echo "parts=$(tools/full.sh list | jq -Rnc '[inputs | split(" ")[0]]')" >> "$GITHUB_OUTPUT"
+        run: echo "parts=$(tools/test.sh parts list | jq -Rnc '[inputs | split(" ")[0]]')" >> "$GITHUB_OUTPUT"
 
   part:
     needs: list

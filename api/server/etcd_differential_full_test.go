@@ -3,23 +3,20 @@
 package server
 
 import (
-	"cmp"
 	"os"
-	"strconv"
 	"strings"
 	"testing"
+
+	"supercluster/internal/testutil/scale"
 )
 
-// SUPERCLUSTER_ETCD is the binary of bench/peer/etcd, and SUPERCLUSTER_ETCD_SEEDS the number of seeds.
+// SUPERCLUSTER_ETCD is the binary of bench/peer/etcd.
 func TestEtcdDifferential_Live(t *testing.T) {
 	binary := os.Getenv("SUPERCLUSTER_ETCD")
 	if binary == "" {
 		t.Skip("SKIP: requires a build of etcd: run tools/etcd-differential.sh")
 	}
-	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("SUPERCLUSTER_ETCD_SEEDS"), "100"), 10, 32)
-	if err != nil {
-		t.Fatalf("SUPERCLUSTER_ETCD_SEEDS: %v", err)
-	}
+	seeds := uint64(scale.Seeds(t, 100))
 	ours, theirs := etcdNode(t).etcdClient(t).ActiveConnection(), startRealEtcd(t, binary)
 	var recording []string
 	for seed := range max(seeds, etcdRecordedSeeds) {

@@ -2,29 +2,18 @@ package feed
 
 import (
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
+	"supercluster/internal/testutil/scale"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
-// seeds is how many runs the property test makes: those that see everything happen that it wants to have happened. FEED_SEEDS changes it;
-// `make test-full` makes 3,000.
-func seeds(t *testing.T) int {
-	if s := os.Getenv("FEED_SEEDS"); s != "" {
-		n, err := strconv.Atoi(s)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return n
-	}
-	return 200
-}
+// seeds returns the number of runs of the property test. 200 are enough to reach every event that it requires.
+func seeds(t *testing.T) int { return scale.Seeds(t, 200) }
 
 func runModel(t testing.TB, seed uint64, w rules, p plan) *model {
 	m := newModel(t, seed, w)

@@ -1,20 +1,19 @@
 package haproxy
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/scale"
 	"supercluster/migrate/conversion"
 )
 
@@ -190,7 +189,7 @@ func TestImport_RandomConfigurations(t *testing.T) {
 	tests := strings.Split(`path_beg /a /b|path_end -i .css|path /a/x|path_reg ^/[ab]+$|hdr(host) a.test|hdr_dom(host) test|hdr(host) a:1|src 10.0.0.0/8|ssl_fc|`+
 		`method GET|urlp(a) 1|cook(a) -m found|var(txn.v) -m beg /a|req.ssl_sni a.test|rand(2) 1|base_beg a.test/a|hdr_cnt(a) 0|url_sub a|hdr(x-a) 1|`+
 		`http_auth(u)|sc0_http_req_rate gt 5|req.body_size gt 9`, "|")
-	seeds, _ := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_HAPROXY_SEEDS"), "60"))
+	seeds := scale.Seeds(t, 60)
 	for seed := range uint64(seeds) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		pick := func(all ...string) string { return all[random.IntN(len(all))] }

@@ -13,14 +13,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/scale"
 	"supercluster/migrate/conversion"
 )
-
-// seeds returns the number of cases of a property test. SUPERCLUSTER_NGINX_SEEDS raises it.
-func seeds(byDefault uint64) uint64 {
-	n, _ := strconv.ParseUint(os.Getenv("SUPERCLUSTER_NGINX_SEEDS"), 10, 64)
-	return max(n, byDefault)
-}
 
 type generator struct{ *rand.Rand }
 
@@ -74,7 +69,7 @@ func TestImport_RandomConfigurationsGetVerdictsAndApply(t *testing.T) {
 	}
 	slices.Sort(names)
 	file, accepted := filepath.Join(t.TempDir(), "nginx.conf"), uint64(0)
-	for seed := range seeds(300) {
+	for seed := range uint64(scale.Seeds(t, 300)) {
 		g := generator{rand.New(rand.NewPCG(seed, 0))}
 		config := g.one("http ¦ http ¦ http ¦ stream") + " {\nupstream u { server " + g.one("a:1 ¦ "+someValues) + "; server b; }\n" +
 			"limit_req_zone " + g.one(someValues) + " zone=z:1m rate=1r/s;\nmap " + g.one(someValues) + " $m { default $v; ~^(a) $1; b c; }\n" + g.directive(names) +
@@ -97,7 +92,7 @@ func TestImport_RandomConfigurationsGetVerdictsAndApply(t *testing.T) {
 			t.Fatalf("seed %d: %v\n%s", seed, err, config)
 		}
 	}
-	if accepted < seeds(300)/2 {
+	if accepted < uint64(scale.Seeds(t, 300))/2 {
 		t.Errorf("only %d configurations were accepted", accepted)
 	}
 }
@@ -167,7 +162,7 @@ func routeMatches(r *pb.Route, path string, compiled map[string]*regexp.Regexp) 
 
 func TestImport_RoutesSelectTheLocationThatNGINXDoes(t *testing.T) {
 	compiled := map[string]*regexp.Regexp{}
-	for seed := range seeds(40) {
+	for seed := range uint64(scale.Seeds(t, 40)) {
 		g, count := generator{rand.New(rand.NewPCG(seed, 1))}, 0
 		model, config := g.locations("/", 0, &count)
 		r := convert(t, "server { rewrite ^/old/(.*)$ /a/$1;\n"+config+"}")

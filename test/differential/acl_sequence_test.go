@@ -3,7 +3,6 @@
 package differential
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
@@ -22,6 +21,7 @@ import (
 
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/scale"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -62,8 +62,7 @@ type sequence struct {
 func TestDifferential_ConsulACLSequences(t *testing.T) {
 	server := serverBinary(t)
 	consul := need.Program(t, "tools/third-party.sh consul", "../../.tools/bin/consul", "consul")
-	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_CONSUL_SEEDS"), "2"))
-	must(t, err)
+	seeds := scale.Seeds(t, 2)
 	for seed := range max(2, seeds/5) { // a sequence takes longer than a seed of the other tests
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()

@@ -1,12 +1,10 @@
 package differential
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,6 +14,7 @@ import (
 
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/scale"
 )
 
 const (
@@ -63,8 +62,7 @@ type aclPair struct {
 func TestDifferential_ConsulACLs(t *testing.T) {
 	server := serverBinary(t)
 	consul := need.Program(t, "tools/third-party.sh consul", "../../.tools/bin/consul", "consul")
-	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_CONSUL_SEEDS"), "1"))
-	must(t, err)
+	seeds := scale.Seeds(t, 1)
 	var allowed, denied, stricter int
 	for seed := range seeds {
 		// Each seed has its own servers, because the policies of all seeds would exceed the limit of a namespace.

@@ -18,6 +18,7 @@ import (
 
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/scale"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -32,8 +33,7 @@ const (
 func TestDifferential_Consul(t *testing.T) {
 	server := serverBinary(t)
 	consul := need.Program(t, "tools/third-party.sh consul", "../../.tools/bin/consul", "consul")
-	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_CONSUL_SEEDS"), "2"))
-	must(t, err)
+	seeds := scale.Seeds(t, 2)
 	for seed := range seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()

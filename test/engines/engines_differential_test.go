@@ -1,7 +1,6 @@
 package engines
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,12 +8,12 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/scale"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
@@ -22,17 +21,13 @@ import (
 )
 
 // Clients and backends see the same with both engines, except for acceptedDifferences.
-// SUPERCLUSTER_ENGINE_SEEDS sets the number of seeds.
 func TestEngines_Differential(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
 	envoyBinary(t)
 	needLoopbackAddresses(t)
-	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("SUPERCLUSTER_ENGINE_SEEDS"), "2"), 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	seeds := uint64(scale.Seeds(t, 2))
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()

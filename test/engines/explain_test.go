@@ -5,15 +5,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/routing/explain"
+	"supercluster/internal/testutil/scale"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/xds/ir"
@@ -21,14 +20,11 @@ import (
 )
 
 // Both engines select the route, forward the path, and redirect or reject as `explain route` says, on listeners with
-// every path setting. SUPERCLUSTER_ENGINE_SEEDS sets the number of seeds.
+// every path setting.
 func TestEngines_DecideAsExplained(t *testing.T) {
 	envoyBinary(t)
 	needLoopbackAddresses(t)
-	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("SUPERCLUSTER_ENGINE_SEEDS"), "4"), 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	seeds := uint64(scale.Seeds(t, 4))
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/scale"
 	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
@@ -37,10 +37,8 @@ import (
 // arrives, and the test compares that with the targets of the policies, without the help of xds/ir.
 
 const (
-	// pathSeedsEnv is the number of seeds to run.
-	pathSeedsEnv = "SUPERCLUSTER_PATH_SEEDS"
-	maxPolicies  = 8
-	innocent     = maxPolicies // the client that passes all policies
+	maxPolicies = 8
+	innocent    = maxPolicies // the client that passes all policies
 )
 
 var (
@@ -352,10 +350,7 @@ func (w *pathWorld) judge(t *testing.T, c *pathCase) {
 func TestEnvoy_NoRequestAvoidsAPolicy(t *testing.T) {
 	envoyBinary(t)
 	needLoopbackAddresses(t)
-	seeds, err := strconv.Atoi(cmp.Or(os.Getenv(pathSeedsEnv), "6"))
-	if err != nil {
-		t.Fatalf("%s: %v", pathSeedsEnv, err)
-	}
+	seeds := scale.Seeds(t, 6)
 	w := newPathWorld(t)
 	for seed := 1; seed <= seeds && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) { w.try(t, seed) })

@@ -6,22 +6,19 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"reflect"
-	"strconv"
 	"strings"
 	"testing"
 
+	"supercluster/internal/testutil/scale"
 	"supercluster/internal/testutil/testvault"
 )
 
 // testAgainstVault sends the same random requests to Vault and to us, and compares the responses.
-// SUPERCLUSTER_VAULT_SEEDS sets the number of sequences.
 func (d *vaultDev) testAgainstVault(t *testing.T) {
 	peer := newVaultEndpoint(t, testvault.Start(t).URL, testvault.Token)
-	seeds, _ := strconv.Atoi(os.Getenv("SUPERCLUSTER_VAULT_SEEDS"))
 	statuses := map[int]int{}
-	for seed := range uint64(max(seeds, 2)) {
+	for seed := range uint64(scale.Seeds(t, 2)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		for step := range 250 {
 			request, body := randomVaultRequest(random, fmt.Sprint("d", seed))

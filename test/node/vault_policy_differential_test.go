@@ -5,12 +5,11 @@ package node
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"supercluster/internal/testutil/scale"
 	"supercluster/internal/testutil/testvault"
 	"supercluster/internal/testutil/wait"
 )
@@ -50,7 +49,6 @@ var policyPlaces = []struct{ path, methods, names, body string }{
 }
 
 // testPoliciesAgainst gives a token the same random policies on both servers, and sends the same random requests.
-// SUPERCLUSTER_VAULT_SEEDS sets the number of tokens.
 func (d *vaultDev) testPoliciesAgainst(t *testing.T, peer vaultEndpoint) {
 	servers := [2]vaultEndpoint{d.vaultEndpoint, peer}
 	for _, e := range servers {
@@ -59,9 +57,8 @@ func (d *vaultDev) testPoliciesAgainst(t *testing.T, peer vaultEndpoint) {
 		e.set(t, "sys/auth/random", `{"type":"approle"}`)
 		wait.For(t, time.Minute, "the mount", func() bool { code, _ := e.send(t, "GET v2/data/a", ""); return code == 404 })
 	}
-	seeds, _ := strconv.Atoi(os.Getenv("SUPERCLUSTER_VAULT_SEEDS"))
 	denials := map[bool]int{}
-	for seed := range uint64(max(seeds, 40)) {
+	for seed := range uint64(scale.Seeds(t, 40)) {
 		random := rand.New(rand.NewPCG(seed, 67))
 		pick := func(choices string) string { all := strings.Split(choices, " "); return all[random.IntN(len(all))] }
 		// A token concentrates on two places, so that its rules overlap.

@@ -8,12 +8,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/scale"
 	"supercluster/internal/testutil/testcli"
 	"supercluster/internal/testutil/testdev"
 	"supercluster/internal/testutil/wait"
@@ -147,16 +147,14 @@ func (s *tokenSequence) step() {
 }
 
 // testSequencesAgainst issues, renews, revokes and expires tokens at random, and then uses them.
-// SUPERCLUSTER_VAULT_SEEDS sets ten times the number of sequences.
 func (d *vaultDev) testSequencesAgainst(t *testing.T, peer vaultEndpoint) {
 	servers := [2]vaultEndpoint{d.vaultEndpoint, peer}
 	for _, e := range servers {
 		e.policy(t, "sequence", vaultRule("auth/token/create*", "update")+vaultRule("secret/data/+/a", "read"))
 		e.ok(t, "PUT secret/data/sequence/a", `{"data":{"a":"b"}}`)
 	}
-	seeds, _ := strconv.Atoi(os.Getenv("SUPERCLUSTER_VAULT_SEEDS"))
 	uses := map[int]int{}
-	for seed := range uint64(max(seeds/10, 6)) {
+	for seed := range uint64(max(scale.Seeds(t, 4), 6)) {
 		s := &tokenSequence{T: t, servers: servers, random: rand.New(rand.NewPCG(seed, 92)), history: []string{fmt.Sprint("seed ", seed)}}
 		s.enable("seq")
 		s.enable("seq-b")

@@ -11,12 +11,13 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/scale"
 )
 
 // body is sent in pieces, and each of its bytes depends on its offset.
@@ -378,10 +379,9 @@ func randomExchange(seed uint64) exchange {
 	return b.exchange(fmt.Sprint("seed ", seed)).over(p)[0]
 }
 
-// TestPeers_Seeds runs SUPERCLUSTER_PEER_SEEDS seeds. Repeat one with -run TestPeers_Seeds/seed_7$.
+// TestPeers_Seeds compares random exchanges. Repeat one with -run TestPeers_Seeds/seed_7$.
 func TestPeers_Seeds(t *testing.T) {
-	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("SUPERCLUSTER_PEER_SEEDS"), "80"), 10, 16)
-	must(t, err)
+	seeds := uint64(scale.Seeds(t, 80))
 	var exchanges []exchange
 	for seed := range seeds {
 		exchanges = append(exchanges, randomExchange(seed))

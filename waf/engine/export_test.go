@@ -3,17 +3,15 @@ package engine
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/scale"
 )
 
-// ForSeeds runs a test with one seed, or with as many as SUPERCLUSTER_WAF_SEEDS specifies.
+// ForSeeds runs a test with one seed, or with as many as SUPERCLUSTER_SEED_SCALE specifies.
 func ForSeeds(t *testing.T, test func(*testing.T, *rand.Rand)) {
-	seeds, _ := strconv.ParseUint(os.Getenv("SUPERCLUSTER_WAF_SEEDS"), 10, 64)
-	for seed := range max(1, seeds) {
+	for seed := range uint64(scale.Seeds(t, 1)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { test(t, rand.New(rand.NewPCG(seed, 0))) })
 	}
 }

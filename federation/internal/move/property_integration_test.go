@@ -3,18 +3,14 @@
 package move
 
 import (
-	"cmp"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
+
+	"supercluster/internal/testutil/scale"
 )
 
 func TestProperty_Protocol(t *testing.T) {
-	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_MOVE_SEEDS"), "300"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	seeds := scale.Seeds(t, 300)
 	for _, c := range []struct {
 		rules
 		reaches string

@@ -59,8 +59,14 @@ func tagsFlag(goFlags string, t tier) string {
 	return strings.TrimSuffix(flag+t.tags(), ",")
 }
 
-func (b *batch) run(goFlags []string, report *printer) error {
-	args := []string{"test", "-json", tagsFlag(os.Getenv("GOFLAGS"), b.tier)}
+func (b *batch) run(goFlags, env []string, report *printer) error {
+	defaults := os.Getenv("GOFLAGS")
+	for _, setting := range env {
+		if value, ok := strings.CutPrefix(setting, "GOFLAGS="); ok {
+			defaults = value
+		}
+	}
+	args := []string{"test", "-json", tagsFlag(defaults, b.tier)}
 	if b.tier != unit {
 		args = append(args, "-count=1")
 	}
@@ -69,6 +75,7 @@ func (b *batch) run(goFlags []string, report *printer) error {
 	}
 	cmd := exec.Command("go", slices.Concat(args, b.packages, goFlags)...)
 	cmd.Dir, cmd.Stderr = b.module, os.Stderr
+	cmd.Env = append(cmd.Environ(), env...)
 	events, err := cmd.StdoutPipe()
 	if err != nil {
 		return err

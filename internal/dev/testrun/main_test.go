@@ -41,6 +41,7 @@ func TestRun_SelectsByTagAndDirectory(t *testing.T) {
 		"integration":                 "integration a TestTagged\nintegration bench/b TestOtherModule\n",
 		"integration bench/... ./...": "integration bench/b TestOtherModule\nintegration a TestTagged\n",
 		"full !./a":                   "full test/programs TestBroken\n",
+		"-shard 2/3 all":              "integration a TestTagged\ne2e test/e2e TestReadme\n",
 		"-run Full all":               "full a TestFull\n",
 	} {
 		var got strings.Builder
@@ -55,6 +56,7 @@ func TestRun_RejectsEmptySelections(t *testing.T) {
 	for args, want := range map[string]string{
 		"":               "is not a tier",
 		"slow":           "is not a tier",
+		"-shard 3/2 all": "is not a shard",
 		"unit a moved":   "moved has no tests",
 		"unit bench/...": "no test matches",
 	} {

@@ -180,3 +180,17 @@ func inDirectories(tests []test, patterns []string) ([]test, error) {
 	}
 	return slices.DeleteFunc(selected, func(t test) bool { return excluded[t] }), nil
 }
+
+// inShard returns shard I of N, which is written I/N. Neighbors often take a similar time, so the shards take turns.
+func inShard(tests []test, shard string) ([]test, error) {
+	var i, n int
+	_, err := fmt.Sscanf(shard+"\n", "%d/%d\n", &i, &n)
+	if err != nil || i < 1 || i > n {
+		return nil, fmt.Errorf("%q is not a shard: use I/N with I from 1 to N, such as 1/2", shard)
+	}
+	var selected []test
+	for at := i - 1; at < len(tests); at += n {
+		selected = append(selected, tests[at])
+	}
+	return selected, nil
+}
