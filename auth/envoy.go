@@ -22,7 +22,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
 	"supercluster/registry/policy"
 )
 
@@ -34,7 +33,7 @@ func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Ch
 		return nil, err
 	}
 	r := &request{check: check, policy: check.GetPolicy(), http: envoyRequest{in.GetAttributes().GetRequest().GetHttp()}, now: s.cfg.Now(), secrets: s.secrets.Load()}
-	if names := metadata.ValueFromIncomingContext(ctx, registry.AuthTokenMetadata); len(names) == 1 {
+	if names := metadata.ValueFromIncomingContext(ctx, policy.AuthTokenMetadata); len(names) == 1 {
 		r.proxyToken = names[0]
 	}
 	v := s.decide(ctx, r)
@@ -44,7 +43,7 @@ func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Ch
 }
 
 func checkOf(ctx context.Context) (*pb.AuthCheck, error) {
-	texts := metadata.ValueFromIncomingContext(ctx, registry.AuthCheckMetadata)
+	texts := metadata.ValueFromIncomingContext(ctx, policy.AuthCheckMetadata)
 	if len(texts) == 0 {
 		texts = metadata.ValueFromIncomingContext(ctx, policy.AuthCheckMetadataLevel8)
 	}

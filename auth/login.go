@@ -17,7 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/security/oidc"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 const (
@@ -77,7 +77,7 @@ func (s *Server) bySession(ctx context.Context, r *request) (*Verdict, error) {
 }
 
 func (s *Server) providerOf(ctx context.Context, l *pb.Login) (*oidc.Provider, error) {
-	return s.issuers.Get(ctx, oidc.Source{Issuer: l.GetIssuer()}, registry.DefaultKeepKeys, "")
+	return s.issuers.Get(ctx, oidc.Source{Issuer: l.GetIssuer()}, policy.DefaultKeepKeys, "")
 }
 
 // beginLogin sends a browser to the provider.
@@ -87,7 +87,7 @@ func (s *Server) beginLogin(ctx context.Context, r *request) (*Verdict, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !registry.IsHTTPS(p.Authorization) {
+	if !policy.IsHTTPS(p.Authorization) {
 		return nil, fault.New(fault.Unavailable, "%s does not advertise an https authorization_endpoint", l.GetIssuer())
 	}
 	a := attempt{browser: rand.Text(), verifier: rand.Text() + rand.Text(), nonce: rand.Text(), target: r.http.GetPath()}

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // entraID begins the issuers of Microsoft Entra ID, whose logout needs no ID token and rejects a
@@ -20,7 +20,7 @@ const entraID = "https://login.microsoftonline."
 func (s *Server) logout(ctx context.Context, r *request) *Verdict {
 	l, deleted := r.policy.GetLogin(), slices.Concat(r.sessionCookies(""), r.idTokenCookies(""))
 	p, err := s.providerOf(ctx, l)
-	if err != nil || !registry.IsHTTPS(p.EndSession) {
+	if err != nil || !policy.IsHTTPS(p.EndSession) {
 		return reply(http.StatusOK, "logged out", deleted...)
 	}
 	// Amazon Cognito requires logout_uri, which other providers ignore. The standard

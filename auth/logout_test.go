@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // runMockProvider runs an OpenID provider on loopback that takes the nonce as its code. Its logout
@@ -69,7 +69,7 @@ func (v visitor) open(t *testing.T, path string) *url.URL {
 		sent = append(sent, &corev3.HeaderValue{Key: "cookie", RawValue: []byte(c.String())})
 	}
 	check, _ := proto.Marshal(&pb.AuthCheck{Policy: &pb.Access{Login: v.login}})
-	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(registry.AuthCheckMetadata, base64.RawURLEncoding.EncodeToString(check)))
+	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(policy.AuthCheckMetadata, base64.RawURLEncoding.EncodeToString(check)))
 	res, err := v.server.Check(ctx, &authv3.CheckRequest{Attributes: &authv3.AttributeContext{Request: &authv3.AttributeContext_Request{
 		Http: &authv3.AttributeContext_HttpRequest{Method: "GET", Scheme: "https", Host: page.Host, Path: path, HeaderMap: &corev3.HeaderMap{Headers: sent}},
 	}}})

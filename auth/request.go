@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 const authorization = "authorization"
@@ -53,7 +54,7 @@ func (r *request) header(name string) string {
 // repeated names a header with credentials that comes twice. The service might read the one that was not checked.
 func (r *request) repeated() string {
 	names := [...]string{"", r.policy.GetApiKey().GetHeader(), r.policy.GetJwt().GetHeader()}
-	if r.policy.GetBasic() != nil || registry.TakesClaims(r.policy) || r.proxyToken == authorization {
+	if r.policy.GetBasic() != nil || policy.TakesClaims(r.policy) || r.proxyToken == authorization {
 		names[0] = authorization
 	}
 	for _, name := range names {

@@ -12,6 +12,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // Secrets are the keys of sessions and the secrets of OAuth2 clients. They are immutable.
@@ -39,7 +40,7 @@ func ParseSecrets(text []byte) (*Secrets, error) {
 		s.keys = append(s.keys, aead)
 	}
 	for n, c := range file.Clients {
-		if !registry.IsHTTPS(c.Issuer) || c.ID == "" || c.Secret == "" {
+		if !policy.IsHTTPS(c.Issuer) || c.ID == "" || c.Secret == "" {
 			return nil, fault.Field("--secrets", "clients[%d] requires an https issuer URL, a client_id and a secret", n)
 		}
 		key := client{cmp.Or(c.Tenant, registry.DefaultTenant), c.Issuer, c.ID}

@@ -7,7 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/security/oidc"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 func (s *Server) byToken(ctx context.Context, r *request) (*Verdict, error) {
@@ -60,8 +60,8 @@ func (s *Server) verify(ctx context.Context, rules *oidc.Rules, token string, no
 func rulesOf(j *pb.Jwt) *oidc.Rules {
 	return &oidc.Rules{
 		Source:    oidc.Source{Issuer: j.GetIssuer(), URL: j.GetKeys().GetUrl()},
-		Keep:      cmp.Or(j.GetKeys().GetKeep().AsDuration(), registry.DefaultKeepKeys),
+		Keep:      cmp.Or(j.GetKeys().GetKeep().AsDuration(), policy.DefaultKeepKeys),
 		Audiences: j.GetAudiences(),
-		ClockSkew: cmp.Or(j.GetClockSkew().AsDuration(), registry.DefaultClockSkew),
+		ClockSkew: cmp.Or(j.GetClockSkew().AsDuration(), policy.DefaultClockSkew),
 	}
 }

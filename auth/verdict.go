@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // Verdict is the result of a check. It can be shared between requests, and must not be changed.
@@ -38,7 +38,10 @@ func (r *request) admitConsumer(c *consumer, header string) *Verdict {
 	v := c.admitted.Load()
 	if v == nil || v.Remove != header {
 		name := c.GetTenant() + "/" + c.GetNamespace() + "/" + c.GetName()
-		v = &Verdict{Headers: []string{registry.HeaderConsumer, name, registry.HeaderPlan, c.GetPlan()}, Remove: header, Consumer: name, Plan: c.GetPlan()}
+		v = &Verdict{
+			Headers: []string{policy.HeaderConsumer, name, policy.HeaderPlan, c.GetPlan()}, Remove: header, Consumer: name,
+			Plan: c.GetPlan(),
+		}
 		c.admitted.Store(v)
 	}
 	return v
@@ -51,7 +54,7 @@ func admitClaims(payload []byte) (*Verdict, error) {
 		return nil, fault.New(fault.Unauthenticated, "the claims are not a JSON object")
 	}
 	claims := parsed.AsMap()
-	for _, name := range registry.ScopeClaims() {
+	for _, name := range policy.ScopeClaims() {
 		if text, _ := claims[name].(string); text != "" {
 			var words []any
 			for word := range strings.FieldsSeq(text) {
@@ -64,7 +67,10 @@ func admitClaims(payload []byte) (*Verdict, error) {
 	if !httpguts.ValidHeaderFieldValue(subject) {
 		return nil, fault.New(fault.Unauthenticated, "the subject contains control characters")
 	}
-	return &Verdict{Headers: []string{registry.HeaderSubject, subject, registry.HeaderClaims, base64.RawURLEncoding.EncodeToString(payload)}, Claims: claims}, nil
+	return &Verdict{
+		Headers: []string{policy.HeaderSubject, subject, policy.HeaderClaims, base64.RawURLEncoding.EncodeToString(payload)},
+		Claims:  claims,
+	}, nil
 }
 
 // reply has the proxy answer the client itself. pairs are names and values of headers.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 const (
@@ -176,7 +176,7 @@ func (t target) redirected(res *http.Response) (*target, error) {
 		next = t
 	}
 	next.kind, next.path = kind, to.RequestURI()
-	next.verify.ca = cmp.Or(t.verify.ca, registry.SystemCA)
+	next.verify.ca = cmp.Or(t.verify.ca, policy.SystemCA)
 	if next.endpoint() != t.endpoint() {
 		next.request.relocated = true
 	}

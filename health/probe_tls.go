@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
 
@@ -37,7 +38,7 @@ func verificationOf(service *pb.Service, def *pb.Check, address string) verifica
 		return verification{}
 	}
 	s := cmp.Or(service.GetTls(), def.GetTls())
-	v := verification{ca: cmp.Or(s.GetCa(), registry.SystemCA), name: s.GetName(), sni: s.GetSni(), skip: s.GetInsecureSkipVerify()}
+	v := verification{ca: cmp.Or(s.GetCa(), policy.SystemCA), name: s.GetName(), sni: s.GetSni(), skip: s.GetInsecureSkipVerify()}
 	if def.GetConsul() != nil {
 		return v // Consul verifies the host of the URL, whatever the Host header is
 	}
@@ -164,7 +165,7 @@ func (v verification) check(chain []*x509.Certificate, probed string) error {
 	if v.host != "" && chain[0].VerifyHostname(v.host) == nil {
 		options.DNSName = v.host
 	}
-	if v.ca != registry.SystemCA {
+	if v.ca != policy.SystemCA {
 		options.Roots = x509.NewCertPool()
 		options.Roots.AppendCertsFromPEM([]byte(v.ca))
 	}
@@ -179,7 +180,7 @@ func (v verification) check(chain []*x509.Certificate, probed string) error {
 		return nil
 	case !valid:
 		return errors.New("the certificate " + note)
-	case errors.As(err, &stranger) && v.ca == registry.SystemCA:
+	case errors.As(err, &stranger) && v.ca == policy.SystemCA:
 		return errors.New("the certificate is not signed by a CA that this machine trusts; set tls.ca on the service or the check")
 	case errors.As(err, &stranger):
 		return errors.New("the certificate is not signed by the CA in tls.ca")

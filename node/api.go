@@ -98,11 +98,11 @@ func newAPIAssembly(e env, api *pendingAPI) feature {
 	return feature{
 		parts: []lifecycle.Part{{Name: "api assembly", Run: func(ctx context.Context) error { return api.assemble(ctx, cfg) }}},
 		rpcs: rpcs{
-			server.MethodAsk:         api.handler((*server.Server).HandleAsk),
-			server.MethodFirewall:    api.handler((*server.Server).HandleFirewall),
-			server.MethodCertificate: api.handler((*server.Server).HandleCertificate),
-			noderpc.Survey:           api.handler((*server.Server).HandleSurvey),
-			noderpc.TenantLoad:       api.handler((*server.Server).HandleTenantLoad),
+			noderpc.Ask:         api.handler((*server.Server).HandleAsk),
+			noderpc.Firewall:    api.handler((*server.Server).HandleFirewall),
+			noderpc.Certificate: api.handler((*server.Server).HandleCertificate),
+			noderpc.Survey:      api.handler((*server.Server).HandleSurvey),
+			noderpc.TenantLoad:  api.handler((*server.Server).HandleTenantLoad),
 		},
 	}
 }

@@ -46,10 +46,10 @@ func newXDS(e env, key *envelope.Key, authority *meshca.Authority, api *pendingA
 			noderpc.StreamShare:    s.HandleLoad,
 			noderpc.ServiceGraph:   s.Calls().Handle,
 			noderpc.TrafficHistory: api.handler((*server.Server).HandleTrafficHistory),
-			server.MethodProxies:   api.handler((*server.Server).HandleProxies),
-			server.MethodTraffic:   api.handler((*server.Server).HandleTraffic),
-			server.MethodApplied:   api.handler((*server.Server).HandleApplied),
-			server.MethodPreview:   api.handler((*server.Server).HandlePreview),
+			noderpc.Proxies:        api.handler((*server.Server).HandleProxies),
+			noderpc.Traffic:        api.handler((*server.Server).HandleTraffic),
+			noderpc.Applied:        api.handler((*server.Server).HandleApplied),
+			noderpc.Preview:        api.handler((*server.Server).HandlePreview),
 		},
 		api: func(c *server.Config) {
 			c.Proxies, c.Mesh.Calls, c.Connections = s, s.Calls(), table

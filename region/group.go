@@ -63,7 +63,7 @@ func JoinGroup(ctx context.Context, cfg Config, member, address string, save fun
 	place := &roster.Token{Offer: roster.Offer{Node: cfg.Node}, Region: cfg.Region, RegionID: hex.EncodeToString(cfg.ID[:])}
 	_, err = node.Join(cfg.DataDir, place, func(claim string) (*roster.Roster, error) {
 		req := joinRequest{Node: cfg.Node, Address: cfg.Members[cfg.Node], Claim: claim, Level: record.FeatureLevel}
-		answer, err := w.CallAsGuest(ctx, member, address, wire.MethodJoin, encode(req))
+		answer, err := w.CallAsGuest(ctx, member, address, noderpc.Join, encode(req))
 		if err != nil {
 			return nil, err
 		}

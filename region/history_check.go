@@ -100,7 +100,7 @@ func (c *historyCheck) announce(ctx context.Context) {
 	var calls sync.WaitGroup
 	for _, name := range c.r.wire.Alive() {
 		if name != c.r.cfg.Node {
-			calls.Go(func() { _, _ = c.r.wire.Call(ctx, name, wire.MethodStarted, c.Own()) })
+			calls.Go(func() { _, _ = c.r.wire.Call(ctx, name, noderpc.Started, c.Own()) })
 		}
 	}
 	calls.Wait()

@@ -13,6 +13,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/node"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/wire"
@@ -127,7 +128,7 @@ func askToJoin(ctx context.Context, w *wire.Wire, req joinRequest, where ...map[
 					continue
 				}
 				asked[addresses[name]] = true
-				answer, err := w.CallAsGuest(ctx, name, addresses[name], wire.MethodJoin, encode(req))
+				answer, err := w.CallAsGuest(ctx, name, addresses[name], noderpc.Join, encode(req))
 				switch kind := fault.KindOf(err); {
 				case err == nil:
 					list := &roster.Roster{}

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"
-	"supercluster/region/wire"
 )
 
 const (
@@ -90,7 +90,7 @@ func (r *Region) tellLevel(context.Context, string, []byte) ([]byte, error) {
 
 // askLevel asks a member for its feature level. One that does not know the question is of the version before it.
 func (r *Region) askLevel(ctx context.Context, member string) (_ uint32, manual bool, _ error) {
-	answer, err := r.wire.Call(ctx, member, wire.MethodLevel, nil)
+	answer, err := r.wire.Call(ctx, member, noderpc.Level, nil)
 	if fault.Is(err, fault.Unsupported) {
 		return record.BaseLevel, false, nil
 	}

@@ -40,8 +40,8 @@ type Members struct {
 
 func newMembers(r *Region) *Members {
 	m := &Members{r: r, turn: make(chan struct{}, 1), ended: make(chan error, 1)}
-	r.wire.Handle(wire.MethodReport, m.tellReport)
-	r.wire.Handle(wire.MethodChange, m.serveChange)
+	r.wire.Handle(noderpc.Report, m.tellReport)
+	r.wire.Handle(noderpc.Change, m.serveChange)
 	r.wire.HandleGuests(m.serveGuest)
 	return m
 }
@@ -189,7 +189,7 @@ func (m *Members) askAround(ctx context.Context, p *parts) {
 	for address, name := range names {
 		asked.Go(func() {
 			var list roster.Roster
-			answer, err := m.r.wire.CallAsGuest(ctx, name, address, wire.MethodRoster, encode(rosterRequest{have.Origin, p.folder.Replica()}))
+			answer, err := m.r.wire.CallAsGuest(ctx, name, address, noderpc.Roster, encode(rosterRequest{have.Origin, p.folder.Replica()}))
 			if err == nil && decode(answer, &list) == nil && list.Version > have.Version {
 				m.adopt(p, &list)
 				cancel()
@@ -207,11 +207,11 @@ func (m *Members) serveGuest(ctx context.Context, g wire.Guest) ([]byte, error) 
 		return nil, errStarting
 	case m.r.cfg.Group != nil && g.Method == noderpc.GroupIdentity:
 		return m.r.cfg.Group.Identity, nil
-	case m.r.cfg.Group != nil && g.Method == wire.MethodJoin:
+	case m.r.cfg.Group != nil && g.Method == noderpc.Join:
 		return m.serveGroupJoin(ctx, g)
-	case g.Method == wire.MethodJoin:
+	case g.Method == noderpc.Join:
 		return m.serveJoin(ctx, p, g)
-	case g.Method != wire.MethodRoster:
+	case g.Method != noderpc.Roster:
 		return nil, fault.New(fault.Unsupported, "non-members cannot call method %d", g.Method)
 	}
 	var req rosterRequest

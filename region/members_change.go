@@ -8,9 +8,9 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/roster"
-	"supercluster/region/wire"
 )
 
 // maxGrants bounds the join tokens that have not expired.
@@ -88,7 +88,7 @@ func (m *Members) request(ctx context.Context, c change) (answer changed, err er
 			return answer, err // the leader would not know the question
 		}
 	}
-	data, err := m.r.wire.Call(ctx, name, wire.MethodChange, encode(c))
+	data, err := m.r.wire.Call(ctx, name, noderpc.Change, encode(c))
 	if fault.Is(err, fault.Deadline) {
 		return answer, fault.New(fault.OutcomeUnknown, "the leader, %s, did not respond in time", name).WithHint("run the same command again")
 	}

@@ -19,6 +19,7 @@ import (
 
 	"supercluster/chaos/crashfs"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/roster"
@@ -94,7 +95,7 @@ func (s *site) found(names ...string) *site {
 	}
 	s.await("the founders", func() bool {
 		return !slices.ContainsFunc(s.machines(), func(m *machine) bool {
-			return slices.ContainsFunc(m.Nodes(), func(n NodeStatus) bool { return n.FeatureLevel == 0 })
+			return slices.ContainsFunc(m.Nodes(), func(n regioninfo.NodeStatus) bool { return n.FeatureLevel == 0 })
 		})
 	})
 	return s

@@ -9,9 +9,9 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/roster"
-	"supercluster/region/wire"
 )
 
 const (
@@ -177,7 +177,7 @@ func (m *Members) drain(ctx context.Context, member roster.Member, reports roste
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.r.timeout().Extend(rosterEvery, 0.5))
 	defer cancel()
-	_, _ = m.r.wire.Call(ctx, member.Name, wire.MethodHold, nil) // otherwise its clients retry
+	_, _ = m.r.wire.Call(ctx, member.Name, noderpc.Hold, nil) // otherwise its clients retry
 }
 
 // reports asks members how they are.
@@ -188,7 +188,7 @@ func (m *Members) reports(ctx context.Context, members []roster.Member) roster.R
 	var asked sync.WaitGroup
 	for i, member := range members {
 		asked.Go(func() {
-			if answer, err := m.r.wire.Call(ctx, member.Name, wire.MethodReport, encode(member.Replica)); err == nil {
+			if answer, err := m.r.wire.Call(ctx, member.Name, noderpc.Report, encode(member.Replica)); err == nil {
 				_ = decode(answer, &all[i]) // the zero report: it does not answer
 			}
 		})

@@ -159,9 +159,9 @@ func New(cfg Config) (*Region, error) {
 	r.leases = lease.New(r, cfg.Log)
 	w.Handle(noderpc.Leases, r.leases.Handle)
 	w.CompareHistories(&r.check)
-	w.Handle(wire.MethodStarted, r.check.serveStarted)
-	w.Handle(wire.MethodHold, r.hold)
-	w.Handle(wire.MethodLevel, r.tellLevel)
+	w.Handle(noderpc.Started, r.check.serveStarted)
+	w.Handle(noderpc.Hold, r.hold)
+	w.Handle(noderpc.Level, r.tellLevel)
 	w.Handle(noderpc.Terms, r.check.tellTerms)
 	if err := r.measure(cfg.Meter); err != nil {
 		return nil, err
@@ -183,7 +183,7 @@ func (r *Region) quiet(ctx context.Context) {
 	var asked sync.WaitGroup
 	for _, name := range r.wire.Reachable() {
 		asked.Go(func() {
-			if _, err := r.wire.Call(ctx, name, wire.MethodHold, nil); err != nil {
+			if _, err := r.wire.Call(ctx, name, noderpc.Hold, nil); err != nil {
 				r.log.Debug("a node did not pause its writes", "node", name, "error", err)
 			}
 		})

@@ -14,15 +14,9 @@ import (
 	"supercluster/region/roster"
 )
 
-// Status is what this node knows of its region.
-type Status = regioninfo.Status
-
-// NodeStatus is what this node knows of one node of the region.
-type NodeStatus = regioninfo.NodeStatus
-
 // Status says what this node knows of its region. Before it runs, that is its names.
-func (r *Region) Status() Status {
-	s := Status{Region: r.cfg.Region, Node: r.cfg.Node, Age: neverFresh, VersionLevel: r.level, ManualFinish: r.cfg.ManualFinish}
+func (r *Region) Status() regioninfo.Status {
+	s := regioninfo.Status{Region: r.cfg.Region, Node: r.cfg.Node, Age: neverFresh, VersionLevel: r.level, ManualFinish: r.cfg.ManualFinish}
 	p := r.parts.Load()
 	if p == nil {
 		return s
@@ -68,7 +62,7 @@ func (p *parts) nameOf(leader node.Leader) string {
 }
 
 // Nodes lists the nodes of the region by name: the members, with the addresses that they wrote into their records.
-func (r *Region) Nodes() []NodeStatus {
+func (r *Region) Nodes() []regioninfo.NodeStatus {
 	var members []roster.Member
 	var leader node.Leader
 	p := r.parts.Load()
@@ -80,9 +74,9 @@ func (r *Region) Nodes() []NodeStatus {
 			members = append(members, roster.Member{Name: name, Role: roster.Voter})
 		}
 	}
-	nodes := make([]NodeStatus, 0, len(members))
+	nodes := make([]regioninfo.NodeStatus, 0, len(members))
 	for _, m := range members {
-		n := NodeStatus{Name: m.Name, Replica: m.Replica, Role: m.Shown(), Raft: r.members.address(m), Self: m.Name == r.cfg.Node}
+		n := regioninfo.NodeStatus{Name: m.Name, Replica: m.Replica, Role: m.Shown(), Raft: r.members.address(m), Self: m.Name == r.cfg.Node}
 		if ago, ok := r.wire.LastHeard(m.Name); ok {
 			n.LastHeard, n.Alive = ago, ago < r.wire.DeadAfter()
 		}
@@ -94,7 +88,7 @@ func (r *Region) Nodes() []NodeStatus {
 		}
 		nodes = append(nodes, n)
 	}
-	slices.SortFunc(nodes, func(a, b NodeStatus) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(nodes, func(a, b regioninfo.NodeStatus) int { return cmp.Compare(a.Name, b.Name) })
 	return nodes
 }
 

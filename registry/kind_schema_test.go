@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/registry/format"
 )
 
 func TestSchema_Refused(t *testing.T) {
@@ -28,7 +29,7 @@ func TestSchema_Refused(t *testing.T) {
 		`{"pattern": "("}`:                   "pattern",
 		`{"type": `:                          "line 1: did not find",
 		"a: &a [x, x, x, x, x, x, x, x]\nb: &b [*a, *a, *a, *a, *a, *a, *a, *a]\nc: &c [*b, *b, *b, *b, *b, *b, *b, *b]\nd: &d [*c, *c, *c, *c, *c, *c, *c, *c]\ne: &e [*d, *d, *d, *d, *d, *d, *d, *d]\nf: [*e, *e, *e, *e, *e, *e, *e, *e]\n": "aliases",
-		strings.Repeat(" ", registry.MaxSchema+1): "a schema must not exceed 64 KiB",
+		strings.Repeat(" ", format.MaxSchema+1): "a schema must not exceed 64 KiB",
 	} {
 		err := registry.CheckWrite(&pb.Schema{Name: "a", Document: document})
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -15,6 +15,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
+	"supercluster/registry/valid"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -179,7 +180,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 		return c, err
 	case ir.RoleEdge, ir.RoleSidecar:
 		if c.gateway = metadata(n, resources.MetadataGateway); c.gateway != "" && c.role == ir.RoleEdge {
-			return c, registry.Label("node.metadata "+resources.MetadataGateway, c.gateway)
+			return c, valid.Label("node.metadata "+resources.MetadataGateway, c.gateway)
 		}
 		var err error
 		if c.listen, err = resources.ParseListen("node.metadata "+resources.MetadataListen, metadata(n, resources.MetadataListen)); err == nil && c.role == ir.RoleEdge {

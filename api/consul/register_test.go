@@ -14,6 +14,7 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/server"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 )
@@ -53,8 +54,8 @@ func wantAllOK(t *testing.T, statuses []int) {
 // twoServers presents a region of one node as two servers.
 type twoServers struct{ *region.Region }
 
-func (r twoServers) Nodes() []region.NodeStatus {
-	return []region.NodeStatus{{Name: serverName, Raft: "192.0.2.1:1", Self: true}, {Name: "n2", Raft: "192.0.2.2:1", Self: true}}
+func (r twoServers) Nodes() []regioninfo.NodeStatus {
+	return []regioninfo.NodeStatus{{Name: serverName, Raft: "192.0.2.1:1", Self: true}, {Name: "n2", Raft: "192.0.2.2:1", Self: true}}
 }
 
 // clientsOfTwoServers returns clients of two servers that share their state but nothing else.

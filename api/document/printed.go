@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/format"
 )
 
 // What -o json and yaml print is what the API answers: it names no kind, and config values are in base64. apply takes it all the same.
@@ -169,10 +170,10 @@ func (d Document) answeredValue(n *yaml.Node, tree map[string]any) error {
 	if err != nil {
 		return nil // it is text
 	}
-	format := pb.Format(pb.Format_value[childText(n, "format")])
-	sum, err := registry.Digest(format, content)
+	printed := pb.Format(pb.Format_value[childText(n, "format")])
+	sum, err := format.Digest(printed, content)
 	if digest != "" && sum != digest {
-		if own, _ := registry.Digest(format, []byte(value)); own != digest {
+		if own, _ := format.Digest(printed, []byte(value)); own != digest {
 			return d.fail(child(n, "value"), "value does not match its digest: remove `digest` if the value is plain text")
 		}
 		return nil

@@ -14,6 +14,7 @@ import (
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/registry/valid"
 	"supercluster/registry/workload"
 	"supercluster/xds/callgraph"
 )
@@ -88,7 +89,7 @@ func checkGraphScope(view *registry.View, in registry.NamespaceKey, wholeTenant 
 	if err != nil || service == "" {
 		return err
 	}
-	return registry.Label(field, service)
+	return valid.Label(field, service)
 }
 
 // graph merges what all nodes know about the calls to a namespace, or to a tenant if that is empty.

@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/intention"
+	"supercluster/registry/valid"
 	"supercluster/registry/workload"
 	"supercluster/xds/callgraph"
 )
@@ -70,7 +71,7 @@ func TestSuggest_NamesAreValidAndNew(t *testing.T) {
 	got := suggestFor(nil, "", "web", "taken", long+"1", long+"2")
 	names := []string{"taken-db"}
 	for _, m := range got.GetIntentions() {
-		if err := registry.Label("name", m.GetName()); err != nil || slices.Contains(names, m.GetName()) {
+		if err := valid.Label("name", m.GetName()); err != nil || slices.Contains(names, m.GetName()) {
 			t.Errorf("the name %q is taken or invalid: %v", m.GetName(), err)
 		}
 		names = append(names, m.GetName())

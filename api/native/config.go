@@ -15,6 +15,7 @@ import (
 	"supercluster/internal/global/overrides/overrideapi"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/format"
 	"supercluster/registry/rbac"
 )
 
@@ -79,7 +80,7 @@ func (api *API) droppedFormat(ctx context.Context, ref registry.Ref, given pb.Fo
 	if was == pb.Format_FORMAT_UNSPECIFIED || was == pb.Format_FORMAT_TEXT {
 		return nil
 	}
-	return []string{"the format changed from " + registry.FormatName(was) + " to text, so the value was not validated; specify the format to keep it"}
+	return []string{"the format changed from " + format.Name(was) + " to text, so the value was not validated; specify the format to keep it"}
 }
 
 // put writes an entry and gives it without its value.

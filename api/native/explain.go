@@ -15,6 +15,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
+	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/naming"
@@ -85,7 +86,7 @@ func definitionSays(s *registry.ServiceView) string {
 		text = "protocol not set, defaults to " + name
 	}
 	if d.GetTls() != nil {
-		text += "; " + registry.TLSText(d.GetTls()) + ", which gRPC clients do not support, so they receive no instances"
+		text += "; " + policy.TLSText(d.GetTls()) + ", which gRPC clients do not support, so they receive no instances"
 	}
 	if d.GetProxyProtocol() != pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
 		text += "; proxies send a PROXY header, which gRPC clients cannot, so they receive no instances"

@@ -10,13 +10,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
+	"supercluster/registry/valid"
 )
 
 // patterns say what the regular expressions of the proto files let through, each in the words of the registry.
 var patterns = map[string]func(field, value string) error{
-	`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`:    registry.Label,
-	`^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$`: registry.Label,
+	`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`:    valid.Label,
+	`^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$`: valid.Label,
 	`^[0-9a-f]{32}$`: func(field, value string) error {
 		return fault.Field(field, "%.80q is not a valid region ID", value).WithHint("a region ID has 32 hex digits (0-9, a-f)")
 	},

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/native"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
@@ -32,7 +33,7 @@ func (c *oldCopy) Progress(federation.Watched) ([]federation.Progress, record.Po
 
 // heardViews and heardRegion have dc2 answer right after a read took what it shows: it shows the copy of before.
 type heardViews struct {
-	Views
+	native.Views
 	source *oldCopy
 }
 
@@ -42,7 +43,7 @@ func (v heardViews) View() *registry.View {
 }
 
 type heardRegion struct {
-	Region
+	native.Region
 	source *oldCopy
 }
 

@@ -9,8 +9,9 @@ import (
 	"runtime"
 	"testing"
 
+	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/region"
+	"supercluster/internal/protocol/regioninfo"
 )
 
 // Allocations stand for CPU time. Each login gets a warning, since its callback matches no route.
@@ -44,7 +45,7 @@ type cancelingRegion struct {
 	cancel context.CancelFunc
 }
 
-func (r cancelingRegion) Status() region.Status {
+func (r cancelingRegion) Status() regioninfo.Status {
 	r.cancel()
 	return r.fakeRegion.Status()
 }
@@ -54,7 +55,7 @@ func TestWarnOfItems_StopsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(devContext(t))
 	defer cancel()
 	r := newFakeRegion(t)
-	s, err := New(Config{Region: cancelingRegion{r, cancel}, Views: &fakeViews{r: r}, Principal: Dev()})
+	s, err := New(Config{Region: cancelingRegion{r, cancel}, Views: &fakeViews{r: r}, Principal: authn.Dev()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,11 +26,12 @@ import (
 	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/native"
 	"supercluster/audit"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/wait"
-	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
@@ -38,12 +39,12 @@ import (
 
 // auditedRegion is a region of one node with an audit log.
 type auditedRegion struct {
-	Region
+	native.Region
 	log *audit.Log
 }
 
-func (r auditedRegion) Nodes() []region.NodeStatus {
-	return []region.NodeStatus{{Name: "n1", Self: true}}
+func (r auditedRegion) Nodes() []regioninfo.NodeStatus {
+	return []regioninfo.NodeStatus{{Name: "n1", Self: true}}
 }
 
 func (r auditedRegion) Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error) {
@@ -121,7 +122,7 @@ func (h *auditHarness) next() []*pb.AuditEntry {
 	return page.GetEntries()
 }
 
-type oneNode struct{ Region }
+type oneNode struct{ native.Region }
 
 func (oneNode) Names() []string { return []string{"n1"} }
 

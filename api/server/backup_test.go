@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"google.golang.org/grpc"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -72,7 +73,7 @@ func newBackupRun(t *testing.T) *backupRun {
 	region := newFakeRegion(t)
 	var err error
 	if r.s, err = New(Config{
-		Region: region, Views: &fakeViews{r: region}, Principal: Dev(), Limits: Limits{BackupTimeout: 5 * time.Minute},
+		Region: region, Views: &fakeViews{r: region}, Principal: authn.Dev(), Limits: Limits{BackupTimeout: 5 * time.Minute},
 		Meter: metric.NewMeterProvider(metric.WithReader(r.reader)).Meter("test"),
 	}); err != nil {
 		t.Fatal(err)

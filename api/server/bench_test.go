@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -54,7 +55,7 @@ func benchServer(b *testing.B) *Server {
 	if err != nil {
 		b.Fatal(err)
 	}
-	s, err := New(Config{Region: region, Views: views, Heartbeats: beating{}, Principal: Dev(), RegionName: "dc1", Node: "n1"})
+	s, err := New(Config{Region: region, Views: views, Heartbeats: beating{}, Principal: authn.Dev(), RegionName: "dc1", Node: "n1"})
 	if err != nil {
 		b.Fatal(err)
 	}

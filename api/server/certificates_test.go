@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/region/noderpc"
 )
 
 // TestMembers_Certificates: n2 answers no question before it has both, so that a list of members that asks one after the
@@ -37,7 +38,7 @@ func TestMembers_Certificates(t *testing.T) {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if method == MethodProxies {
+		if method == noderpc.Proxies {
 			return proto.Marshal(&pb.ListProxiesResponse{Proxies: []*pb.Proxy{{Id: "edge-1", Node: "n2"}}})
 		}
 		return h.HandleCertificate(ctx, "n1", nil)

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -24,7 +25,7 @@ func TestFollowConsumers(t *testing.T) {
 			if tenant := metadata.ValueFromIncomingContext(ctx, "tenant"); len(tenant) > 0 {
 				return access.Principal{Name: "auth", Role: access.RoleAuthenticator, Tenant: tenant[0]}, nil
 			}
-			return Dev()(ctx)
+			return authn.Dev()(ctx)
 		}
 	}), t.Context()
 	for n := range consumersPerMessage + 1 {

@@ -21,6 +21,7 @@ import (
 	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/native"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/wait"
@@ -36,7 +37,7 @@ type tlsNode struct {
 	server     *Server
 }
 
-func newTLSNode(t testing.TB, region Region, views Views) *tlsNode {
+func newTLSNode(t testing.TB, region native.Region, views native.Views) *tlsNode {
 	t.Helper()
 	n := &tlsNode{ca: testca.New(), token: core.NewToken()}
 	policy, txn := rbac.Empty("dc1"), rbac.NewTxn()
@@ -50,7 +51,8 @@ func newTLSNode(t testing.TB, region Region, views Views) *tlsNode {
 	}
 	tokens := &authn.Tokens{Policy: func() *rbac.Policy { return policy }}
 	s, err := New(Config{
-		Region: region, Views: views, RegionName: "dc1", Node: "n1", Principal: tokens.Or(Identify(Lists{Operators: []string{"op"}}, nil)),
+		Region: region, Views: views, RegionName: "dc1", Node: "n1",
+		Principal: tokens.Or(authn.Identify(authn.Lists{Operators: []string{"op"}}, nil)),
 		TLS: &tls.Config{
 			Certificates: []tls.Certificate{n.ca.Issue(testca.Names("127.0.0.1"))}, ClientCAs: n.ca.Pool(),
 			ClientAuth: tls.VerifyClientCertIfGiven, MinVersion: tls.VersionTLS13,

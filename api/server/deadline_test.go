@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
+	"supercluster/api/authn"
 	"supercluster/internal/testutil/bubble"
 )
 
@@ -19,11 +20,14 @@ func TestAnswer_HasTimeWhileItIsRead(t *testing.T) {
 	const size, minute = 1 << 20, time.Minute
 	region := newFakeRegion(t)
 	var written chan error
-	s, err := New(Config{Region: region, Views: &fakeViews{r: region}, Principal: Dev(), Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		time.Sleep(10 * minute)
-		_, err := w.Write(make([]byte, size))
-		written <- err
-	})})
+	s, err := New(Config{
+		Region: region, Views: &fakeViews{r: region}, Principal: authn.Dev(),
+		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			time.Sleep(10 * minute)
+			_, err := w.Write(make([]byte, size))
+			written <- err
+		}),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,9 +15,11 @@ import (
 	"time"
 
 	"supercluster/api/core"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/internal/testutil/memregion"
 	"supercluster/region"
 	"supercluster/region/backup"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -61,31 +63,31 @@ func (r *fakeRegion) History(ctx context.Context, k record.Key, limit int) ([]re
 	return all, freshness, err
 }
 
-func (r *fakeRegion) Status() region.Status {
+func (r *fakeRegion) Status() regioninfo.Status {
 	s := r.Region.Status()
 	s.Term, s.Alarms = 3, []record.Alarm{{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}}
 	return s
 }
 
-func (r *fakeRegion) Nodes() []region.NodeStatus {
-	return []region.NodeStatus{
+func (r *fakeRegion) Nodes() []regioninfo.NodeStatus {
+	return []regioninfo.NodeStatus{
 		{Name: "n1", Replica: 1, Raft: "127.0.0.1:8300", GRPC: "127.0.0.1:8502", HTTP: "127.0.0.1:8500", Alive: true, Leader: true, Self: true},
 		{Name: "n2", Replica: 2, Raft: "127.0.0.1:8310", GRPC: "127.0.0.1:8512", HTTP: "127.0.0.1:8510"},
 	}
 }
 
 func (r *fakeRegion) Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error) {
-	if method == MethodAsk && node == r.Leader() && r.ask != nil {
+	if method == noderpc.Ask && node == r.Leader() && r.ask != nil {
 		return r.ask(ctx, "n1", payload)
 	}
-	if (method == MethodTraffic || method == MethodApplied || method == MethodPreview) && r.traffic != nil {
+	if (method == noderpc.Traffic || method == noderpc.Applied || method == noderpc.Preview) && r.traffic != nil {
 		return r.traffic(ctx, "n1", payload)
 	}
 	if r.call != nil {
 		return r.call(ctx, node, method)
 	}
 	answer, ok := r.peers[node]
-	if !ok || method != MethodProxies {
+	if !ok || method != noderpc.Proxies {
 		<-ctx.Done() // a node that does not answer
 		return nil, ctx.Err()
 	}

@@ -61,7 +61,7 @@ func newHomeAndOrigin(t *testing.T, operators ...string) *homeAndOrigin {
 		if c.RegionName == "dc1" {
 			c.Homes, c.Principal = allInDC2{c.Homes.(*exchange)}, r.caller.principal
 		} else {
-			c.ForwardedRole = ForwardedAs(operators, nil)
+			c.ForwardedRole = authn.ForwardedAs(operators, nil)
 		}
 	})
 	return r

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"supercluster/api/authn"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -20,7 +21,7 @@ func TestForward_GrantOfAJoin(t *testing.T) {
 		if c.RegionName == "dc1" {
 			c.Homes, c.Principal = allInDC2{c.Homes.(*exchange)}, r.caller.principal
 		} else {
-			c.ForwardedRole, c.SharedNamespaces = ForwardedAs(nil, nil), func([16]byte, uint32) []string { return *shared.Load() }
+			c.ForwardedRole, c.SharedNamespaces = authn.ForwardedAs(nil, nil), func([16]byte, uint32) []string { return *shared.Load() }
 		}
 	})
 	for _, granted := range []bool{false, true, false} {

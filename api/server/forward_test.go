@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
@@ -131,7 +132,7 @@ func pair(t *testing.T, change ...func(*Config)) (a, b *harness, x, y *exchange)
 	y = &exchange{self: "dc2", ids: ids, peers: map[string]*Server{}, covered: map[[16]byte]uint64{}}
 	a = newHarness(t, append([]func(*Config){func(c *Config) { c.Homes, c.Sources = x, ages{{2}: 7 * time.Second} }}, change...)...)
 	b = newHarness(t, append([]func(*Config){func(c *Config) {
-		c.Homes, c.RegionName, c.ForwardedRole = y, "dc2", ForwardedUpTo(access.RoleOperator)
+		c.Homes, c.RegionName, c.ForwardedRole = y, "dc2", authn.ForwardedUpTo(access.RoleOperator)
 	}}, change...)...)
 	x.peers["dc2"], y.peers["dc1"] = b.Server, a.Server
 	return a, b, x, y
@@ -290,7 +291,7 @@ func TestForward_OneHop(t *testing.T) {
 }
 
 func TestForward_TheHomeDecides(t *testing.T) {
-	a, b, x, _ := pair(t, func(c *Config) { c.ForwardedRole = ForwardedAs([]string{"ops@dc1"}, []string{"*@dc1"}) })
+	a, b, x, _ := pair(t, func(c *Config) { c.ForwardedRole = authn.ForwardedAs([]string{"ops@dc1"}, []string{"*@dc1"}) })
 	_, err := a.config.PutConfig(t.Context(), putConfig("dc2/a", "1", nil))
 	if e := wantFault(t, err, fault.Denied, ""); !strings.Contains(e.Message, `"dev@dc1"`) {
 		t.Errorf("a reader: %v", e)
@@ -331,7 +332,7 @@ func TestForward_RulesGoById(t *testing.T) {
 	id := [16]byte{0xab, 15: 7}
 	const hexID = "ab000000000000000000000000000007"
 	h := newHarness(t, func(c *Config) {
-		c.RegionName, c.ForwardedRole = "home", ForwardedAs([]string{"*@trusted", "ops@" + hexID}, []string{"*@old"})
+		c.RegionName, c.ForwardedRole = "home", authn.ForwardedAs([]string{"*@trusted", "ops@" + hexID}, []string{"*@old"})
 	})
 	put, err := proto.Marshal(putConfig("a", "1", nil))
 	if err != nil {

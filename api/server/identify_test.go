@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testca"
@@ -39,7 +40,7 @@ func mailed(names ...string) func(*x509.Certificate) {
 
 func TestIdentify(t *testing.T) {
 	ca := testca.New()
-	identify := Identify(Lists{
+	identify := authn.Identify(authn.Lists{
 		Operators: []string{"op.example", "both.example", "ops@dc2", "root@corp"}, Readers: []string{"spiffe://sc/reader", "both.example"},
 		Proxies: []string{"10.0.0.7", "p@example.org", "edge.example=shop", "spiffe://sc/edge=shop/prod", "all.example"},
 	}, func(name string) bool { return name == "dc2" })
@@ -102,7 +103,8 @@ func TestTLS_BothListeners(t *testing.T) {
 	serverCert := ca.Issue(testca.Names("127.0.0.1"))
 	region := newFakeRegion(t)
 	s, err := New(Config{
-		Region: region, Views: &fakeViews{r: region}, Principal: Identify(Lists{Operators: []string{"op"}, Readers: []string{"reader"}}, nil),
+		Region: region, Views: &fakeViews{r: region},
+		Principal:  authn.Identify(authn.Lists{Operators: []string{"op"}, Readers: []string{"reader"}}, nil),
 		RegionName: "dc1", Node: "n1",
 		TLS: &tls.Config{Certificates: []tls.Certificate{serverCert}, ClientCAs: ca.Pool(), ClientAuth: tls.VerifyClientCertIfGiven, MinVersion: tls.VersionTLS13},
 	})

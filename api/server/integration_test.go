@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testnode"
@@ -30,7 +31,7 @@ func realNodeAt(t testing.TB, etcdURL string, change ...func(*Config)) *harness 
 	t.Helper()
 	n := testnode.Start(t, region.Config{GRPC: "127.0.0.1:8502", Etcd: etcdURL})
 	h := &harness{}
-	cfg := Config{Region: n.Region, Queue: n.Region, Views: n.Views, Principal: Dev(), RegionName: "dc1", Node: "n1", Dev: true}
+	cfg := Config{Region: n.Region, Queue: n.Region, Views: n.Views, Principal: authn.Dev(), RegionName: "dc1", Node: "n1", Dev: true}
 	for _, fn := range change {
 		fn(&cfg)
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
@@ -53,7 +54,7 @@ func newHarness(t testing.TB, change ...func(*Config)) *harness {
 	h := &harness{region: newFakeRegion(t)}
 	h.views = &fakeViews{r: h.region}
 	cfg := Config{
-		Region: h.region, Views: h.views, Principal: Dev(), RegionName: "dc1", Node: "n1", Version: "test", Dev: true,
+		Region: h.region, Views: h.views, Principal: authn.Dev(), RegionName: "dc1", Node: "n1", Version: "test", Dev: true,
 		Log:     slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }),
 	}

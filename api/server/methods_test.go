@@ -25,6 +25,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"supercluster/api/authn"
 	"supercluster/api/consul/event"
 	"supercluster/api/consul/query"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -41,7 +42,7 @@ var update = flag.Bool("update", false, "write golden files")
 func withADS(t testing.TB) *Server {
 	t.Helper()
 	region := newFakeRegion(t)
-	s, err := New(Config{Region: region, Views: &fakeViews{r: region}, Principal: Dev()})
+	s, err := New(Config{Region: region, Views: &fakeViews{r: region}, Principal: authn.Dev()})
 	if err != nil {
 		t.Fatal(err)
 	}

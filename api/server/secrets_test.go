@@ -18,8 +18,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/native"
 	"supercluster/internal/base/fault"
-	"supercluster/region"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/store"
@@ -85,9 +86,9 @@ func TestSecrets_RejectsOptionsThatWouldHaveNoEffect(t *testing.T) {
 }
 
 // heldBack is a region whose upgrade has not been finished.
-type heldBack struct{ Region }
+type heldBack struct{ native.Region }
 
-func (r heldBack) Status() region.Status {
+func (r heldBack) Status() regioninfo.Status {
 	s := r.Region.Status()
 	s.ManualFinish = true
 	return s

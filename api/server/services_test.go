@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
@@ -110,7 +111,7 @@ func TestReads_WaitForTheView(t *testing.T) {
 // elsewhere registers an instance through another node: this one's view hears of it when it does.
 func (h *harness) elsewhere(t *testing.T, service string) {
 	t.Helper()
-	other, err := New(Config{Region: h.region, Views: &fakeViews{r: h.region}, Principal: Dev()})
+	other, err := New(Config{Region: h.region, Views: &fakeViews{r: h.region}, Principal: authn.Dev()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +129,7 @@ func TestCalls_CatchUpBeforeTheySayNotFound(t *testing.T) {
 	if _, err := h.tenants.CreateNamespace(ctx, &pb.CreateNamespaceRequest{Namespace: &pb.Namespace{Name: "old"}}); err != nil {
 		t.Fatal(err)
 	}
-	other, err := New(Config{Region: h.region, Views: &fakeViews{r: h.region}, Principal: Dev()})
+	other, err := New(Config{Region: h.region, Views: &fakeViews{r: h.region}, Principal: authn.Dev()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -276,7 +277,7 @@ const drainGrace = 2 * time.Second
 func TestDrain_AnotherNodeRemoves(t *testing.T) {
 	h, ctx := newHarness(t), t.Context()
 	h.register(t, "web", "a", "10.0.0.1", 80)
-	dead, err := New(Config{Region: h.region, Views: &fakeViews{r: h.region}, Principal: Dev()}) // it never runs
+	dead, err := New(Config{Region: h.region, Views: &fakeViews{r: h.region}, Principal: authn.Dev()}) // it never runs
 	if err != nil {
 		t.Fatal(err)
 	}

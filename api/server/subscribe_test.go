@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/native"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
@@ -25,7 +26,7 @@ import (
 
 // unsteadyRegion is a real region whose history ID and leader a test can take away.
 type unsteadyRegion struct {
-	Region
+	native.Region
 	history    atomic.Int64
 	leaderless atomic.Bool
 	// freshness, if set, is the position at which a new feed begins.

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
@@ -232,7 +233,7 @@ func TestTenantQuota_Watches(t *testing.T) {
 func TestTenantQuota_ProxiesOfTheBusiestNode(t *testing.T) {
 	h := newQuotaHarness(t)
 	h.limit(t, &pb.SetTenantQuotaRequest{MaxProxies: proto.Uint64(2)})
-	other, err := New(Config{Region: h.region, Views: h.views, Principal: Dev(), RegionName: "dc1", Node: "n2"})
+	other, err := New(Config{Region: h.region, Views: h.views, Principal: authn.Dev(), RegionName: "dc1", Node: "n2"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
@@ -265,7 +266,7 @@ func TestWatch_OfAnotherIncarnation(t *testing.T) {
 func TestWatch_EndsWhenTheNodeStops(t *testing.T) {
 	h := &harness{region: newFakeRegion(t)}
 	h.views = &fakeViews{r: h.region}
-	s, err := New(Config{Region: h.region, Views: h.views, Principal: Dev(), RegionName: "dc1", Node: "n1"})
+	s, err := New(Config{Region: h.region, Views: h.views, Principal: authn.Dev(), RegionName: "dc1", Node: "n1"})
 	if err != nil {
 		t.Fatal(err)
 	}

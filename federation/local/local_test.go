@@ -65,8 +65,6 @@ func TestWaits(t *testing.T) {
 	}{
 		{"proposal", propose, time.Hour, false, proposeWithin},
 		{"proposal of a caller in a hurry", propose, time.Second, false, time.Second},
-		{"pause", func(ctx context.Context) bool { return Pause(ctx, time.Minute) }, time.Hour, true, time.Minute},
-		{"pause that is cut short", func(ctx context.Context) bool { return Pause(ctx, time.Minute) }, time.Second, false, time.Second},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

@@ -8,15 +8,15 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"supercluster/internal/routing"
 	"supercluster/migrate/conversion"
-	"supercluster/xds/urlpath"
 )
 
 // reserved are the printable characters whose escapes the gateway does not decode before it matches a path.
 const reserved = " !\"#$%&'()*+,:;<=>?@[\\]^`{|}"
 
 // staysEscaped reports whether routes see the escape of a byte, where NGINX sees the byte.
-func staysEscaped(c byte) bool { return c != '/' && !urlpath.Unreserved(c) }
+func staysEscaped(c byte) bool { return c != '/' && !routing.Unreserved(c) }
 
 // orEncoded makes a character or a class match the escapes of its members, and no part of any other
 // escape. rest are the tokens after it.
@@ -78,7 +78,7 @@ func escapesOf(members []byte) string {
 		for low := range byte(16) {
 			switch c := high<<4 | low; {
 			case bytes.IndexByte(members, c) < 0:
-				all = all && urlpath.Unreserved(c)
+				all = all && routing.Unreserved(c)
 			case staysEscaped(c):
 				lows += hexDigits[low : low+1]
 			}

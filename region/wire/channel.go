@@ -12,19 +12,6 @@ import (
 	"supercluster/region/noderpc"
 )
 
-// Methods of the node channel that this package and package region handle. Package noderpc lists
-// and describes all methods.
-const (
-	MethodLiveness = noderpc.Liveness
-	MethodHold     = noderpc.Hold
-	MethodLevel    = noderpc.Level
-	MethodReport   = noderpc.Report
-	MethodChange   = noderpc.Change
-	MethodJoin     = noderpc.Join
-	MethodRoster   = noderpc.Roster
-	MethodStarted  = noderpc.Started
-)
-
 const (
 	maxInFlight = 256 // calls to one peer that wait for an answer
 	maxServing  = 64  // calls of one peer that are being answered
@@ -194,7 +181,7 @@ func (l *link) ping(ctx context.Context, s *sender, stop <-chan struct{}) {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	for {
-		r := request{method: MethodLiveness, payload: l.trips.stamp(l.w.livenessPayload())} // id 0: nobody waits for it
+		r := request{method: noderpc.Liveness, payload: l.trips.stamp(l.w.livenessPayload())} // id 0: nobody waits for it
 		if s.send(r.encode()) != nil {
 			return
 		}
@@ -348,7 +335,7 @@ func (w *Wire) serveNode(ctx context.Context, conn net.Conn, l *link) error {
 			return err
 		}
 		l.hear()
-		if r.method == MethodLiveness {
+		if r.method == noderpc.Liveness {
 			answer := response{id: r.id}
 			if r.id == 0 {
 				l.readLiveness(r.payload)

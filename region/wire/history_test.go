@@ -8,6 +8,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
+	"supercluster/region/noderpc"
 )
 
 // namedHistory rejects nodes that tell another history.
@@ -30,7 +31,7 @@ func TestHistories(t *testing.T) {
 	}
 	for _, pair := range [][2]string{{"a1", "a2"}, {"a1", "earlier"}, {"earlier", "a1"}} {
 		wait.For(t, 30*time.Second, pair[0]+" calls "+pair[1], func() bool {
-			_, err := nodes[pair[0]].Call(testContext(t, time.Second), pair[1], MethodLiveness, nil)
+			_, err := nodes[pair[0]].Call(testContext(t, time.Second), pair[1], noderpc.Liveness, nil)
 			return err == nil
 		})
 	}

@@ -19,6 +19,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/noderpc"
 )
 
 // Time limits. They bound how long a peer that is gone, or hostile, can hold resources.
@@ -153,7 +154,7 @@ func New(cfg Config) (*Wire, error) {
 	}
 	w.peers.Store(&peers{})
 	w.SetMembers(founders, false)
-	w.handlers[MethodLiveness] = func(context.Context, string, []byte) ([]byte, error) { return nil, nil }
+	w.handlers[noderpc.Liveness] = func(context.Context, string, []byte) ([]byte, error) { return nil, nil }
 	return w, nil
 }
 

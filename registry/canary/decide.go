@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 const (
@@ -55,7 +56,7 @@ func Decide(r *registry.RolloutView, w Window, o Observation) (Window, Decision)
 // step is one step of a rollout at one moment.
 type step struct {
 	rollout *registry.RolloutView
-	plan    registry.RolloutPlan
+	plan    policy.RolloutPlan
 	fleet   *fleet
 	Observation
 	Window

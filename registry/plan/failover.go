@@ -33,7 +33,7 @@ type residency struct {
 
 // FailoverOf returns the settings of a service, which need not exist. origin is as in Query.
 func FailoverOf(v *registry.View, k registry.ServiceKey, origin string) Failover {
-	if !registry.FailoverVersionOf(v).Any() || k.Name == registry.AuthService { // that service never leaves its region
+	if !registry.FailoverVersionOf(v).Any() || k.Name == policy.AuthService { // that service never leaves its region
 		return Failover{}
 	}
 	return failoverFor(v, targetsOf(k), origin)

@@ -5,6 +5,7 @@ import (
 
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // locate finds the client's region, and returns the regions of the service in the client's order.
@@ -16,7 +17,7 @@ func (b *builder) locate(v *registry.View, reach *Reach) []share {
 		b.own, b.client.Region = r.Alias, r.Name
 		at = max(0, slices.IndexFunc(all, func(s share) bool { return s.scope == r.Alias }))
 	}
-	if b.service.Key.Name == registry.AuthService { // its callers name tenants, which can differ between regions
+	if b.service.Key.Name == policy.AuthService { // its callers name tenants, which can differ between regions
 		return all[at : at+1]
 	}
 	if own := all[at]; at > 0 && !reach.Demoted(own.reach.ID) {

@@ -13,6 +13,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
+	"supercluster/registry/valid"
 	"supercluster/registry/workload"
 )
 
@@ -169,7 +170,7 @@ func readLinks(rows state.Reader, v *registry.View, region *registry.RegionView,
 		}
 		tenant, _ := v.Tenant(local)
 		own[tenant.GetUid()] = local
-		if remote := region.Region.GetMesh().GetTenants()[hex.EncodeToString(l.Remote[:])]; registry.Label("", remote) == nil {
+		if remote := region.Region.GetMesh().GetTenants()[hex.EncodeToString(l.Remote[:])]; valid.Label("", remote) == nil {
 			names[local] = remote
 		}
 	}

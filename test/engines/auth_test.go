@@ -32,6 +32,7 @@ import (
 	"supercluster/internal/testutil/wait"
 	"supercluster/proxy"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/resources"
 )
 
@@ -42,7 +43,7 @@ func runWhoami(t testing.TB) int {
 		for _, name := range slices.Sorted(maps.Keys(r.Header)) {
 			low, value := strings.ToLower(name), strings.Join(r.Header[name], ",")
 			switch {
-			case low == registry.HeaderClaims:
+			case low == policy.HeaderClaims:
 				claims, _ := base64.RawURLEncoding.DecodeString(value)
 				w.Header().Set("claims", string(claims))
 			case strings.HasPrefix(low, "verified"), strings.HasSuffix(low, "-key"), strings.HasSuffix(low, "user"), low == "cookie", strings.HasPrefix(value, "Basic "):
@@ -121,7 +122,7 @@ func (r *registryOf) authenticator(t testing.TB, c auth.Config, consumers ...*pb
 		return a
 	}
 	a.Update(&pb.FollowConsumersResponse{Replace: true, Consumers: consumers})
-	a.stop = r.authorization(t, "", registry.AuthService, a)
+	a.stop = r.authorization(t, "", policy.AuthService, a)
 	return a
 }
 
@@ -174,7 +175,7 @@ func TestEnvoy_Consumers(t *testing.T) {
 	off.Disabled = true
 	r.Tenants(t)
 	a := r.authenticator(t, auth.Config{}, alice, off, testxds.ConsumerOf("default", "bob", ""), testxds.ConsumerOf("acme", "eve", "gold"))
-	stopSecond := r.authorization(t, "", registry.AuthService, a)
+	stopSecond := r.authorization(t, "", policy.AuthService, a)
 	e := guardedEnvoy(t, r, map[string]*pb.Access{
 		"key":    {ApiKey: &pb.ApiKey{}},
 		"bearer": {ApiKey: &pb.ApiKey{Header: "Authorization"}},
@@ -262,8 +263,8 @@ func TestEnvoy_AccessStaysInTheRegion(t *testing.T) {
 	envoyBinary(t)
 	r := newRegistry(t)
 	port, _ := runAuthorization(t, userAuthorization{})
-	r.Imported(t, registry.AuthService, port)
-	r.Define(t, &pb.Service{Name: registry.AuthService, Protocol: pb.Protocol_PROTOCOL_GRPC})
+	r.Imported(t, policy.AuthService, port)
+	r.Define(t, &pb.Service{Name: policy.AuthService, Protocol: pb.Protocol_PROTOCOL_GRPC})
 	e := guardedEnvoy(t, r, map[string]*pb.Access{"key": {ApiKey: &pb.ApiKey{Header: "x-pass"}}})
 	e.wants("none in this region", byEngine(t, "503", "401"), "/key", "x-pass: yes")
 }
@@ -283,7 +284,7 @@ func (userAuthorization) Check(ctx context.Context, in *authv3.CheckRequest) (*a
 		return &authv3.CheckResponse{Status: &rpcstatus.Status{Code: int32(codes.PermissionDenied)}}, nil
 	}
 	ok := &authv3.OkHttpResponse{}
-	for name, value := range map[string]string{"x-user": "ann" + sent["x-edge-key"], registry.HeaderPlan: "gold", ":path": "/elsewhere"} {
+	for name, value := range map[string]string{"x-user": "ann" + sent["x-edge-key"], policy.HeaderPlan: "gold", ":path": "/elsewhere"} {
 		ok.Headers = append(ok.Headers, &corev3.HeaderValueOption{Header: &corev3.HeaderValue{Key: name, Value: value}})
 	}
 	metadata, err := structpb.NewStruct(map[string]any{"plan": "gold"})
@@ -356,7 +357,7 @@ func TestEnvoy_AccessAtASharedGateway(t *testing.T) {
 	r.Routing(t, "plain", &pb.Route{Tenant: "acme", Service: "web"})
 	r.authenticator(t, auth.Config{}, testxds.ConsumerOf("default", "partner", "free"), testxds.ConsumerOf("default", "guest", ""),
 		testxds.ConsumerOf("acme", "eve", "free"))
-	r.authorization(t, "acme", registry.AuthService, userAuthorization{})
+	r.authorization(t, "acme", policy.AuthService, userAuthorization{})
 	r.authorization(t, "acme", "opa", userAuthorization{})
 	for _, m := range []*pb.Access{
 		{

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"supercluster/xds/urlpath"
+	"supercluster/internal/routing"
 )
 
 // acceptedDifference reports whether the engines may differ in one value of their observations.
@@ -145,6 +145,6 @@ var besidesSegments = regexp.MustCompile(`^http://[^/]*|;[^/?]*|\?.*`)
 // onlySlashes reports whether several slashes are all that remains of a path after its dot segments.
 func onlySlashes(target string) bool {
 	target = strings.NewReplacer("%2F", "/", "%2f", "/", "%5C", "/", `\`, "/").Replace(target)
-	path := urlpath.Normalized(besidesSegments.ReplaceAllString(target, ""))
+	path := routing.Normalized(besidesSegments.ReplaceAllString(target, ""))
 	return len(path) > 1 && strings.Trim(path, "/") == ""
 }

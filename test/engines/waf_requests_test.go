@@ -15,6 +15,7 @@ import (
 	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/waf"
 	"supercluster/waf/rules"
 )
@@ -139,7 +140,7 @@ func TestEnvoy_SurvivesTheLossOfACallout(t *testing.T) {
 			r.firewall(t, waf.Config{})
 			r.authenticator(t, auth.Config{}, testxds.ConsumerOf("default", "alice", ""))
 			r.Register(t, "waf", port)
-			r.Register(t, registry.AuthService, port)
+			r.Register(t, policy.AuthService, port)
 			r.firewalled(t, "both", &pb.Waf{})
 			e := guardedEnvoy(t, r, map[string]*pb.Access{"both": {ApiKey: &pb.ApiKey{}}})
 			_ = closed.Close()

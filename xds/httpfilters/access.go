@@ -17,7 +17,6 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
@@ -54,13 +53,13 @@ func (id identity) after(level *pb.Access, n int) identity {
 		}
 		return fmt.Sprintf("%s-%d", name, n)
 	}
-	if registry.TakesClaims(level) {
+	if policy.TakesClaims(level) {
 		id.claimsIn, id.claims = authMetadata, key(tokenClaims, id.claims)
-		if registry.ProxyVerifies(level.GetJwt()) {
+		if policy.ProxyVerifies(level.GetJwt()) {
 			id.claimsIn = jwtMetadata
 		}
 	}
-	if registry.TakesConsumers(level) {
+	if policy.TakesConsumers(level) {
 		id.consumer, id.plan = key(authConsumer, id.consumer), key(authPlan, id.plan)
 		id.consumersOf = level.GetTenant() + "/" + policy.ConsumerNamespace(level) + "/"
 	}
@@ -75,10 +74,10 @@ func countedIdentity(p ir.Policies, tenant string) identity {
 	for n, level := range p.AccessLevels() {
 		id = id.after(level, n)
 		own := level.GetTenant() == tenant
-		if registry.TakesClaims(level) && (id.claims == tokenClaims || own && !ownClaims) {
+		if policy.TakesClaims(level) && (id.claims == tokenClaims || own && !ownClaims) {
 			counted.claimsIn, counted.claims, ownClaims = id.claimsIn, id.claims, own
 		}
-		if registry.TakesConsumers(level) && own && !ownConsumer {
+		if policy.TakesConsumers(level) && own && !ownConsumer {
 			counted.consumer, counted.plan, ownConsumer = id.consumer, id.plan, true
 		}
 	}
@@ -124,11 +123,11 @@ func identities(p ir.Policies, levels []*pb.Access) (nearest, trusted []identity
 
 // staleHeaders returns the identity headers, of the client or of an earlier policy, that the policy at position n removes.
 func staleHeaders(level *pb.Access, n int) (stale []string) {
-	if n == 0 || registry.TakesClaims(level) {
-		stale = append(stale, registry.HeaderSubject, registry.HeaderClaims)
+	if n == 0 || policy.TakesClaims(level) {
+		stale = append(stale, policy.HeaderSubject, policy.HeaderClaims)
 	}
-	if n == 0 || registry.TakesConsumers(level) {
-		stale = append(stale, registry.HeaderConsumer, registry.HeaderPlan)
+	if n == 0 || policy.TakesConsumers(level) {
+		stale = append(stale, policy.HeaderConsumer, policy.HeaderPlan)
 	}
 	return stale
 }
@@ -141,10 +140,10 @@ func levelFilters(p ir.Policies, levels []*pb.Access, n int, id, trusted identit
 	if len(level.GetDeny()) > 0 {
 		all = append(all, denying(level))
 	}
-	if registry.ProxyVerifies(level.GetJwt()) {
+	if policy.ProxyVerifies(level.GetJwt()) {
 		all = append(all, tokens(level, p.KeysCluster(level), id.claims))
 	}
-	if registry.NeedsAuthService(level) {
+	if policy.NeedsAuthService(level) {
 		ask, err := authenticating(level, slices.Concat(levels[n+1:], p.Destination.GetLevels()), id)
 		if err != nil {
 			return nil, err
@@ -185,7 +184,7 @@ func tokens(p *pb.Access, keys, claims string) *jwtv3.JwtAuthentication {
 	const name, noToken = "token", "none"
 	rule := func(provider string) *jwtv3.RequirementRule {
 		needs := &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: provider}}
-		if registry.NeedsAuthService(p) { // the next filter asks for other credentials then
+		if policy.NeedsAuthService(p) { // the next filter asks for other credentials then
 			needs = &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_AllowMissingOrFailed{AllowMissingOrFailed: &emptypb.Empty{}}}
 		}
 		return &jwtv3.RequirementRule{
@@ -201,7 +200,7 @@ func tokens(p *pb.Access, keys, claims string) *jwtv3.JwtAuthentication {
 	}
 	bearer := &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: "Bearer "}, IgnoreCase: true}
 	config.Rules[0].Match.Headers = []*routev3.HeaderMatcher{envoyconf.Header("authorization", bearer)}
-	if !registry.NeedsAuthService(p) { // a request that no rule matches would pass
+	if !policy.NeedsAuthService(p) { // a request that no rule matches would pass
 		config.Providers[noToken], config.Rules = missingToken(), append(config.Rules, rule(noToken))
 	}
 	return config
@@ -223,10 +222,10 @@ func tokenProvider(j *pb.Jwt, keys, claims string) *jwtv3.JwtProvider {
 		ClockSkewSeconds: uint32(j.GetClockSkew().GetSeconds()),
 		// Without a named header Envoy takes tokens from the query too, from where they get into logs.
 		FromHeaders:          []*jwtv3.JwtHeader{{Name: "authorization", ValuePrefix: " "}},
-		ForwardPayloadHeader: registry.HeaderClaims,
-		ClaimToHeaders:       []*jwtv3.JwtClaimToHeader{{HeaderName: registry.HeaderSubject, ClaimName: "sub"}},
+		ForwardPayloadHeader: policy.HeaderClaims,
+		ClaimToHeaders:       []*jwtv3.JwtClaimToHeader{{HeaderName: policy.HeaderSubject, ClaimName: "sub"}},
 		// Scopes are words with spaces between them; rules ask for one.
-		NormalizePayloadInMetadata: &jwtv3.JwtProvider_NormalizePayload{SpaceDelimitedClaims: registry.ScopeClaims()},
+		NormalizePayloadInMetadata: &jwtv3.JwtProvider_NormalizePayload{SpaceDelimitedClaims: policy.ScopeClaims()},
 		JwksSourceSpecifier:        &jwtv3.JwtProvider_LocalJwks{LocalJwks: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: j.GetJwks()}}},
 	}
 	if j.GetHeader() != "" {
@@ -247,10 +246,10 @@ func tokenProvider(j *pb.Jwt, keys, claims string) *jwtv3.JwtProvider {
 // with replaces the parts of an identity that a policy verifies. passed is the identity of a request
 // that has just passed that policy.
 func (id identity) with(level *pb.Access, passed identity) identity {
-	if registry.TakesClaims(level) {
+	if policy.TakesClaims(level) {
 		id.claimsIn, id.claims = passed.claimsIn, passed.claims
 	}
-	if registry.TakesConsumers(level) {
+	if policy.TakesConsumers(level) {
 		id.consumer, id.plan, id.consumersOf = passed.consumer, passed.plan, passed.consumersOf
 	}
 	return id
@@ -259,10 +258,10 @@ func (id identity) with(level *pb.Access, passed identity) identity {
 // headersBeyond returns the headers that tell of the parts of an identity that are not trusted.
 func (id identity) headersBeyond(trusted identity) (all []string) {
 	if id.claims != trusted.claims {
-		all = append(all, registry.HeaderSubject, registry.HeaderClaims)
+		all = append(all, policy.HeaderSubject, policy.HeaderClaims)
 	}
 	if id.consumer != trusted.consumer {
-		all = append(all, registry.HeaderConsumer, registry.HeaderPlan)
+		all = append(all, policy.HeaderConsumer, policy.HeaderPlan)
 	}
 	return all
 }

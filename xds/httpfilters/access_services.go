@@ -18,7 +18,6 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
@@ -41,7 +40,7 @@ func authenticating(level *pb.Access, later []*pb.Access, id identity) (*extauth
 		TransportApiVersion: corev3.ApiVersion_V3, StatusOnError: &typev3.HttpStatus{Code: envoyconf.StatusUnavailable}, ValidateMutations: true,
 		EncodeRawHeaders: true, // a header that comes twice is two
 	}
-	if registry.ProxyVerifies(level.GetJwt()) { // a verified token is enough
+	if policy.ProxyVerifies(level.GetJwt()) { // a verified token is enough
 		config.FilterEnabledMetadata = metadataIs(jwtMetadata, []string{id.claims, "iss"}, saying(level.GetJwt().GetIssuer()))
 		config.FilterEnabledMetadata.Invert = true
 		asked.Jwt = nil
@@ -51,7 +50,7 @@ func authenticating(level *pb.Access, later []*pb.Access, id identity) (*extauth
 		return nil, err
 	}
 	limit, read := consumerTimeout, consumerHeaders(asked)
-	if registry.TakesClaims(asked) {
+	if policy.TakesClaims(asked) {
 		limit, read = issuerTimeout, append(read, "authorization", asked.GetJwt().GetHeader())
 	}
 	if asked.GetLogin() != nil {
@@ -61,9 +60,9 @@ func authenticating(level *pb.Access, later []*pb.Access, id identity) (*extauth
 	service.GrpcService.InitialMetadata = []*corev3.HeaderValue{
 		{Key: policy.AuthCheckKey(level), Value: base64.RawURLEncoding.EncodeToString(encoded)},
 	}
-	if j := level.GetJwt(); registry.ProxyVerifies(j) { // for the challenges of a 401
+	if j := level.GetJwt(); policy.ProxyVerifies(j) { // for the challenges of a 401
 		name := cmp.Or(j.GetHeader(), "authorization")
-		service.GrpcService.InitialMetadata = append(service.GrpcService.InitialMetadata, metadataValue(registry.AuthTokenMetadata, name))
+		service.GrpcService.InitialMetadata = append(service.GrpcService.InitialMetadata, metadataValue(policy.AuthTokenMetadata, name))
 		read = append(read, name)
 	}
 	config.Services, config.AllowedHeaders = service, headerList(read)
@@ -152,7 +151,8 @@ func authorizing(x *pb.ExternalAuthorization, cluster string) *extauthzv3.ExtAut
 
 // sentHeaders returns the request headers that an HTTP service receives in addition to authorization.
 func sentHeaders(x *pb.ExternalAuthorization) []string {
-	return slices.Concat([]string{"cookie", "accept", "x-forwarded-for", "x-forwarded-proto", "x-request-id"}, registry.IdentityHeaders(), x.GetSend())
+	return slices.Concat([]string{"cookie", "accept", "x-forwarded-for", "x-forwarded-proto", "x-request-id"}, policy.IdentityHeaders(),
+		x.GetSend())
 }
 
 // authorizationService is a cluster that is asked over gRPC. A check goes to another instance if

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/ir"
 )
 
@@ -36,13 +36,13 @@ func builtinRates(p ir.Policies, global bool) (all []*pb.BuiltinRate) {
 		out := &pb.BuiltinRate{Rule: r.String(), Cost: r.cost, Delay: r.delay, PlanLevel: consumer}
 		for _, word := range r.key {
 			switch _, name, _ := strings.Cut(word, ":"); strings.TrimSuffix(word, name) {
-			case registry.KeyClient:
+			case policy.KeyClient:
 				out.Key = append(out.Key, &pb.BuiltinKeyPart{Entry: clientEntry, Source: &pb.BuiltinKeyPart_Client{Client: true}})
-			case registry.KeyHeader:
+			case policy.KeyHeader:
 				out.Key = append(out.Key, &pb.BuiltinKeyPart{Entry: word, Source: &pb.BuiltinKeyPart_Header{Header: name}})
-			case registry.KeyConsumer:
+			case policy.KeyConsumer:
 				out.Key = append(out.Key, &pb.BuiltinKeyPart{Entry: word, Level: consumer, Source: &pb.BuiltinKeyPart_Consumer{Consumer: true}})
-			case registry.KeyClaim:
+			case policy.KeyClaim:
 				paths := claimPaths(name)
 				for n, part := range claimParts(word, name, r.who) {
 					claim := &pb.BuiltinKeyPart_Claim_{Claim: &pb.BuiltinKeyPart_Claim{Path: paths[n]}}
@@ -75,10 +75,10 @@ func verifyingLevels(p ir.Policies, who identity) (consumer, claims uint32) {
 func builtinConnectionLimit(p ir.Policies, limit *pb.Limit) *pb.BuiltinConnectionLimit {
 	c := limit.GetConnections()
 	out := &pb.BuiltinConnectionLimit{
-		Rule: ruleOf(p.Limit, limit, c.GetMax(), c.GetKey()).String(), ByClient: slices.Contains(c.GetKey(), registry.KeyClient),
+		Rule: ruleOf(p.Limit, limit, c.GetMax(), c.GetKey()).String(), ByClient: slices.Contains(c.GetKey(), policy.KeyClient),
 		Queue: c.GetQueue(), QueueTimeout: c.GetQueueTimeout(), Status: connectionStatus(p),
 	}
-	if slices.Contains(c.GetKey(), registry.KeyConsumer) {
+	if slices.Contains(c.GetKey(), policy.KeyConsumer) {
 		level, _ := verifyingLevels(p, countedBy(p, limit))
 		out.ConsumerLevel = proto.Uint32(level)
 	}

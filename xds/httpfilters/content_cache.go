@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/ir"
 )
@@ -25,7 +24,7 @@ var defaultCachedStatuses = []uint32{200, 301, 302}
 // Authenticates reports whether a service can tell users apart without seeing their credentials.
 func Authenticates(p ir.Policies) bool {
 	return slices.ContainsFunc(p.Access.GetLevels(), func(level *pb.Access) bool {
-		return registry.TakesClaims(level) || registry.TakesConsumers(level) || level.GetExternal() != nil
+		return policy.TakesClaims(level) || policy.TakesConsumers(level) || level.GetExternal() != nil
 	})
 }
 

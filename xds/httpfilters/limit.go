@@ -12,7 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/limits/rule"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/ir"
 	"supercluster/xds/merging"
 )
@@ -58,9 +58,9 @@ func ruleOf(all *pb.LimitLevels, p *pb.Limit, most uint32, key []string) rule.Ru
 	parts := slices.Clone(key)
 	for n, word := range parts {
 		switch word {
-		case registry.KeyTenant:
+		case policy.KeyTenant:
 			parts[n] += "=" + all.GetTenant()
-		case registry.KeyRoute:
+		case policy.KeyRoute:
 			parts[n] += "=" + all.GetRoute()
 		}
 	}
@@ -80,15 +80,15 @@ func (r rate) keyForms() [][]keyPart {
 	var present []*routev3.HeaderMatcher
 	for _, word := range r.key {
 		switch _, name, _ := strings.Cut(word, ":"); strings.TrimSuffix(word, name) {
-		case registry.KeyClient: // one machine usually has a whole /64
+		case policy.KeyClient: // one machine usually has a whole /64
 			always = append(always, keyPart{clientEntry, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_MaskedRemoteAddress_{
 				MaskedRemoteAddress: &routev3.RateLimit_Action_MaskedRemoteAddress{V6PrefixMaskLen: wrapperspb.UInt32(64)},
 			}}})
-		case registry.KeyConsumer:
+		case policy.KeyConsumer:
 			always = append(always, fromMetadata(word, noValue, authMetadata, r.who.consumer))
-		case registry.KeyClaim:
+		case policy.KeyClaim:
 			always = append(always, claimParts(word, name, r.who)...)
-		case registry.KeyHeader:
+		case policy.KeyHeader:
 			present = append(present, &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: &routev3.HeaderMatcher_PresentMatch{PresentMatch: true}})
 			headers = append(headers, keyPart{word, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_RequestHeaders_{
 				RequestHeaders: &routev3.RateLimit_Action_RequestHeaders{HeaderName: name, DescriptorKey: word},

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"supercluster/limits/rule"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
@@ -85,7 +85,7 @@ func counting(marks []mark) *localv3.LocalRateLimit {
 	out := &localv3.LocalRateLimit{
 		StatPrefix: LimitName, FilterEnabled: all, FilterEnforced: all, EnableRetryAfterHeader: true, RateLimitedAsResourceExhausted: true,
 		MaxDynamicDescriptors: wrapperspb.UInt32(maxKeys), AlwaysConsumeDefaultTokenBucket: wrapperspb.Bool(false),
-		TokenBucket: bucket(rule.Rule{Requests: math.MaxInt32, Burst: math.MaxInt32, Per: registry.RateStep}), // for requests without a mark
+		TokenBucket: bucket(rule.Rule{Requests: math.MaxInt32, Burst: math.MaxInt32, Per: policy.RateStep}), // for requests without a mark
 	}
 	named, counted := map[string]bool{}, map[string]bool{}
 	for _, m := range marks {

@@ -21,7 +21,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/limits/rule"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
@@ -122,10 +122,10 @@ func connectionLimits(of ir.Policies) []proto.Message {
 			continue
 		}
 		value := ruleOf(all, p, c.GetMax(), c.GetKey()).String() + rule.KeySeparator
-		if slices.Contains(c.GetKey(), registry.KeyClient) {
+		if slices.Contains(c.GetKey(), policy.KeyClient) {
 			value += "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%;"
 		}
-		if slices.Contains(c.GetKey(), registry.KeyConsumer) {
+		if slices.Contains(c.GetKey(), policy.KeyConsumer) {
 			value += "%DYNAMIC_METADATA(" + authMetadata + ":" + countedBy(of, p).consumer + ")%"
 		}
 		servers.InitialMetadata = append(servers.InitialMetadata, &corev3.HeaderValue{Key: rule.Metadata + strconv.Itoa(len(servers.InitialMetadata)), Value: value})

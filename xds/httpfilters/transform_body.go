@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
@@ -100,7 +100,7 @@ type field struct {
 
 // at returns a field by its path.
 func (f *field) at(path string) *field {
-	names, _ := registry.FieldPath(path)
+	names, _ := policy.FieldPath(path)
 	for _, name := range names {
 		if f.fields == nil {
 			f.fields = map[string]*field{}

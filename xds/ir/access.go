@@ -8,15 +8,15 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/routing"
 	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/naming"
-	"supercluster/xds/urlpath"
 )
 
 // AuthCluster is the cluster of `supercluster auth`. It is always that of the proxy's own tenant: a program of a tenant that a gateway serves
 // could name any consumer.
-const AuthCluster = registry.AuthService
+const AuthCluster = policy.AuthService
 
 // AccessLevels returns the access policies in the order in which a request passes them: the most general first, but that of a shared gateway
 // before all of another tenant. So nothing that a tenant verifies or changes counts for the gateway's rules.
@@ -64,7 +64,7 @@ func (p Policies) clusterOf(level *pb.Access, service, namespace, port string) s
 func (p Policies) accessClusters() (all []string) {
 	for _, level := range p.Access.GetLevels() {
 		all = append(all, p.KeysCluster(level), p.ExternalCluster(level))
-		if registry.NeedsAuthService(level) {
+		if policy.NeedsAuthService(level) {
 			all = append(all, AuthCluster)
 		}
 	}
@@ -75,7 +75,7 @@ func (p Policies) accessClusters() (all []string) {
 func (h Host) ConsumerNamespaces(visit func(registry.NamespaceKey)) {
 	each := func(levels *pb.AccessLevels) {
 		for _, level := range levels.GetLevels() {
-			if registry.TakesConsumers(level) {
+			if policy.TakesConsumers(level) {
 				visit(registry.NamespaceOf(level.GetTenant(), policy.ConsumerNamespace(level)))
 			}
 		}
@@ -89,7 +89,7 @@ func (h Host) ConsumerNamespaces(visit func(registry.NamespaceKey)) {
 }
 
 // PathForms returns the forms in which the path of a rule may arrive, without a slash at the end.
-func PathForms(path string) []string { return urlpath.EscapedForms(strings.TrimSuffix(path, "/")) }
+func PathForms(path string) []string { return routing.EscapedForms(strings.TrimSuffix(path, "/")) }
 
 // AmbiguousPath matches paths that many services read as other ones: they merge slashes, decode %2F and %5C, or drop what follows a semicolon.
 const AmbiguousPath = `.*(//|;|%2[fF]|%5[cC]).*`
@@ -138,7 +138,7 @@ func (h Host) PathDecidesAccess() bool {
 func guardsPaths(level *pb.Access) bool { return forRoute(level) && !level.GetLiteralPaths() }
 
 func accessWarnings(p *pb.Access, targets Targets) (all []string) {
-	if registry.NeedsAuthService(p) && targets(registry.DefaultNamespace, registry.AuthService).Instances == 0 {
+	if policy.NeedsAuthService(p) && targets(registry.DefaultNamespace, policy.AuthService).Instances == 0 {
 		all = append(all, "for Envoy only, `supercluster auth` is not running for this tenant: the tenant's own Envoys return 503 until you start it; the built-in proxy does not need it")
 	}
 	if k := p.GetJwt().GetKeys(); k.GetService() != "" {

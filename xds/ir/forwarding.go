@@ -237,7 +237,7 @@ func admittedAs(p *pb.Access, full bool) (clients []netip.Prefix, everybody bool
 
 // checksRequests reports whether a policy asks for credentials or an external authorization.
 func checksRequests(p *pb.Access) bool {
-	return registry.TakesClaims(p) || registry.TakesConsumers(p) || p.GetExternal() != nil
+	return policy.TakesClaims(p) || policy.TakesConsumers(p) || p.GetExternal() != nil
 }
 
 func ruleNeedsHTTP(r *pb.AccessRule) bool {

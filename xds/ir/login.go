@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // login is an access policy with a login. Its callback and logout paths work only on routes that
@@ -20,7 +21,7 @@ type login struct {
 
 // CredentialWarnings returns warnings about the keys and the login of an access policy, which may be nil.
 func CredentialWarnings(v *registry.View, p *pb.Access) (all []string) {
-	for _, problem := range registry.SkippedKeys(p.GetJwt().GetJwks()) {
+	for _, problem := range policy.SkippedKeys(p.GetJwt().GetJwks()) {
 		all = append(all, "jwt.jwks: "+problem+", so proxies skip it and reject its tokens")
 	}
 	if p.GetLogin() == nil {
@@ -152,7 +153,7 @@ type loginPath struct{ field, path, effect string }
 // paths returns the callback, and the logout if the policy chose one.
 func (l login) paths() []loginPath {
 	all := []loginPath{{"callback", l.GetLogin().GetCallback(), "logins cannot complete"}}
-	if path := l.GetLogin().GetLogout(); path != registry.DefaultLogout {
+	if path := l.GetLogin().GetLogout(); path != policy.DefaultLogout {
 		all = append(all, loginPath{"logout", path, "users cannot log out"})
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/routing"
 	"supercluster/xds/urlpath"
 	"supercluster/xds/wording"
 )
@@ -25,7 +26,7 @@ func inForms(r *pb.Route, route Route) []Route {
 		route.Compare, path = CompareExact, m.GetPath()
 	}
 	all := make([]Route, 0, 1)
-	for _, form := range urlpath.EscapedForms(path) {
+	for _, form := range routing.EscapedForms(path) {
 		route.Prefix = form
 		all = append(all, route)
 	}

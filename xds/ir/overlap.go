@@ -12,7 +12,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/wording"
 )
@@ -117,7 +116,7 @@ type Targets func(namespace, service string) Target
 // Warnings returns messages for users about properties of a route that are probably unintended.
 func (v Overlaps) Warnings(r *pb.Route, targets Targets) []string {
 	var all []string
-	if e, ok := fault.As(registry.CheckPrefix("prefix", cmp.Or(r.GetPrefix(), "/"))); ok {
+	if e, ok := fault.As(policy.CheckPrefix("prefix", cmp.Or(r.GetPrefix(), "/"))); ok {
 		all = append(all, fmt.Sprintf("its prefix is no longer valid for new writes: %s (%s)", e.Message, e.Hint))
 	}
 	all = append(all, v.conflicts(r)...)

@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/merging"
 )
 
@@ -96,7 +97,7 @@ func identityGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (al
 				continue
 			}
 			level := p.Policy.(*pb.Access)
-			claims, consumers = claims || registry.TakesClaims(level), consumers || registry.TakesConsumers(level)
+			claims, consumers = claims || policy.TakesClaims(level), consumers || policy.TakesConsumers(level)
 			if what := unverified(level, claims, consumers); what != "" && t.Kind != pb.TargetKind_TARGET_KIND_TENANT {
 				all = append(all, gap{p, fmt.Sprintf("on route %q%s, the rules of %s that require %s never match, because credentials verified by other namespaces "+
 					"are not trusted: add credentials to that policy, or to a policy for its namespace or the tenant", r.GetName(), inOther(in, from), Described(p, from), what)})

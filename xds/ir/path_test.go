@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/internal/routing"
 	"supercluster/registry"
-	"supercluster/xds/urlpath"
 )
 
 func TestEscapedForms(t *testing.T) {
@@ -24,12 +24,12 @@ func TestEscapedForms(t *testing.T) {
 		"/a+;=@:": {"/a+;=@:"},
 	}
 	for prefix, want := range tests {
-		if got := urlpath.EscapedForms(prefix); !slices.Equal(got, want) {
+		if got := routing.EscapedForms(prefix); !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", prefix, got, want)
 		}
 	}
 	// The number of forms stays small, however many characters may be escaped or not.
-	if got := urlpath.EscapedForms(strings.Repeat("/é!%2f(%2A", 100)); len(got) > 5 {
+	if got := routing.EscapedForms(strings.Repeat("/é!%2f(%2A", 100)); len(got) > 5 {
 		t.Errorf("%d forms", len(got))
 	}
 }

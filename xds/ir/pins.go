@@ -89,7 +89,7 @@ func (p pin) choices() []string {
 // secure makes a cluster use the TLS of a connection, unless its service has its own.
 func (c *Cluster) secure(t *pb.ConnectionTLS) {
 	if c.Connection = nil; t != nil && c.TLS == nil {
-		c.Connection, c.TLS = t, &pb.BackendTLS{Ca: cmp.Or(t.GetCa(), registry.SystemCA), Name: t.GetSni(), Sni: t.GetSni()}
+		c.Connection, c.TLS = t, &pb.BackendTLS{Ca: cmp.Or(t.GetCa(), policy.SystemCA), Name: t.GetSni(), Sni: t.GetSni()}
 		if t.GetInsecureSkipVerify() {
 			c.TLS = &pb.BackendTLS{Sni: t.GetSni(), InsecureSkipVerify: true}
 		}

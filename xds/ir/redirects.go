@@ -244,6 +244,7 @@ func (r Route) examplePaths() []string {
 	return slices.DeleteFunc(all, func(path string) bool {
 		again := seen[path]
 		seen[path] = true
-		return again || strings.Contains(path, "//") && path != r.Prefix || strings.Contains(path, "?") || path != urlpath.Normalized(path) || !matches(path)
+		return again || strings.Contains(path, "//") && path != r.Prefix || strings.Contains(path, "?") || path != routing.Normalized(path) ||
+			!matches(path)
 	})
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"supercluster/registry"
-	"supercluster/xds/urlpath"
+	"supercluster/internal/routing"
+	"supercluster/registry/policy"
 )
 
 // Replacement returns the text that replaces the prefix of a route, so that one slash joins it to the
@@ -15,7 +15,7 @@ import (
 func (r Route) Replacement(to string) (text string, withSlash bool) {
 	to = ASCIIPath(to)
 	before, after := strings.HasSuffix(r.Prefix, "/"), strings.HasSuffix(to, "/")
-	if before && !after && !registry.EndsOpen(to) {
+	if before && !after && !policy.EndsOpen(to) {
 		return to + "/", false
 	}
 	return to, after && !before
@@ -28,7 +28,7 @@ func ASCIIPath(path string) string {
 		if path[i] < utf8.RuneSelf {
 			b.WriteByte(path[i])
 		} else {
-			urlpath.Escape(&b, path[i])
+			routing.Escape(&b, path[i])
 		}
 	}
 	return b.String()

@@ -6,6 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/naming"
 )
 
@@ -274,11 +275,11 @@ func (m *Mesh) routesOf(v *registry.View, rv *registry.RouteView, namespace stri
 	}
 	for _, b := range r.GetBackends() {
 		if b.GetStatus() != 0 {
-			route.Backends = append(route.Backends, Backend{Status: b.GetStatus(), Weight: registry.WeightOf(b)})
+			route.Backends = append(route.Backends, Backend{Status: b.GetStatus(), Weight: policy.WeightOf(b)})
 			continue
 		}
 		to := m.backend(b.GetService(), b.GetNamespace(), b.GetPort(), b.GetRegion(), namespace, b.GetConnection())
-		to.Weight = registry.WeightOf(b)
+		to.Weight = policy.WeightOf(b)
 		route.Backends = append(route.Backends, to)
 		route.Tiered, route.Sidecars = route.Tiered || to.Tiered, route.Sidecars || to.Sidecars
 		route.Backups = route.Backups || to.Backups

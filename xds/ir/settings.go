@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/merging"
 )
 
@@ -152,7 +153,8 @@ func eachSetting(m protoreflect.Message, within string, visit func(field, value 
 	for n := range fields.Len() {
 		f := fields.Get(n)
 		name := string(f.Name())
-		if !m.Has(f) || within == "" && (f.Number() < registry.FirstSetting || slices.Contains([]string{"locked", "meta", "source", "rollout"}, name)) {
+		if !m.Has(f) || within == "" &&
+			(f.Number() < policy.FirstSetting || slices.Contains([]string{"locked", "meta", "source", "rollout"}, name)) {
 			continue
 		}
 		if f.Message() != nil && !f.IsList() && !f.IsMap() && f.Message().FullName().Parent() != "google.protobuf" {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/routing"
 	"supercluster/xds/merging"
 	"supercluster/xds/urlpath"
 )
@@ -174,7 +175,7 @@ func loosely(r Route, slashes bool) string {
 	var b strings.Builder
 	varies := slashes && (path != "/" || r.Compare == CompareExact)
 	for i := 0; i < len(path); i++ {
-		c, wasEscaped := urlpath.Unescape(path[i:])
+		c, wasEscaped := routing.Unescape(path[i:])
 		if wasEscaped {
 			i += 2
 		} else {
@@ -183,7 +184,7 @@ func loosely(r Route, slashes bool) string {
 		switch {
 		case c == '/' && slashes:
 			b.WriteString(separator)
-		case c == '/' && !wasEscaped || urlpath.Unreserved(c):
+		case c == '/' && !wasEscaped || routing.Unreserved(c):
 			b.WriteString(regexp.QuoteMeta(string(rune(c))))
 		case c == '/' || c >= 0x7f || c <= ' ':
 			varies = true

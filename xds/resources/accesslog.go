@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/httpfilters"
 )
@@ -105,9 +105,9 @@ func (l accessLog) format() (*corev3.SubstitutionFormatString, error) {
 // text returns the format of a log that is text; empty for JSON.
 func (l accessLog) text() string {
 	switch l.GetFormat() {
-	case "", registry.LogJSON:
+	case "", policy.LogJSON:
 		return ""
-	case registry.LogCombined:
+	case policy.LogCombined:
 		return combined
 	default:
 		return l.GetFormat()
@@ -116,7 +116,7 @@ func (l accessLog) text() string {
 
 func (l accessLog) line() (string, error) {
 	line, err := logLine(l.text(), l.tenant)
-	if l.GetFormat() == registry.LogCombined {
+	if l.GetFormat() == policy.LogCombined {
 		line = strings.Replace(line, logFields["time"].value, combinedTime, 1)
 	}
 	return line, err

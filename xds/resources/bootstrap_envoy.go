@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
+	"supercluster/registry/valid"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
@@ -225,7 +225,7 @@ func (o *EnvoyBootstrapOptions) listeners(role ir.Role) (map[string]any, error) 
 		case o.TrustedHops > 0:
 			return nil, fault.Field("trusted-hops", "cannot be used with a gateway: set `trusted_hops` on its listeners")
 		}
-		return map[string]any{MetadataGateway: o.Gateway}, registry.Label("gateway", o.Gateway)
+		return map[string]any{MetadataGateway: o.Gateway}, valid.Label("gateway", o.Gateway)
 	}
 	listen, err := ParseListen("listen", o.Listen)
 	if err != nil {
@@ -260,7 +260,7 @@ func (o *EnvoyBootstrapOptions) sidecarMetadata(role ir.Role) (map[string]any, e
 		metadata[MetadataTransparent] = "true"
 	}
 	maps.DeleteFunc(metadata, func(_ string, value any) bool { return value == "" })
-	return metadata, registry.Label("service", o.Service)
+	return metadata, valid.Label("service", o.Service)
 }
 
 // runtime returns Envoy's runtime settings. By default Envoy refuses a route table with a regular expression of more than 100

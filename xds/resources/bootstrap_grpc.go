@@ -8,6 +8,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/certs/certdir"
 	"supercluster/registry"
+	"supercluster/registry/valid"
 	"supercluster/xds/ir"
 )
 
@@ -126,5 +127,5 @@ func (o *GRPCBootstrapOptions) addIdentity(bootstrap object, metadata map[string
 		"ca_certificate_file": in(certdir.Roots), "spiffe_trust_bundle_map_file": in(certdir.BundleMap), "spiffe_bundle_map_file": in(certdir.BundleMap),
 	}}}
 	bootstrap["server_listener_resource_name_template"] = GRPCServerName(cmp.Or(o.Namespace, registry.DefaultNamespace), o.Service) + "/%s"
-	return registry.Label("service", o.Service)
+	return valid.Label("service", o.Service)
 }

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/registry/policy/template"
 	"supercluster/xds/httpfilters"
@@ -107,7 +106,7 @@ func FeaturesOf(record proto.Message) Features {
 	}
 	switch p := record.(type) {
 	case *pb.Access:
-		return FeatureSecurity | when(registry.ProxyVerifies(p.GetJwt()), FeatureTokens)
+		return FeatureSecurity | when(policy.ProxyVerifies(p.GetJwt()), FeatureTokens)
 	case *pb.Route:
 		return when(httpfilters.UsesHost(p.GetRewrite().GetHostTemplate(), p.GetRedirect().GetUrl()), FeatureLowerHost)
 	case *pb.Waf:

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
@@ -76,7 +76,7 @@ func (w gatewayListener) as(o Observed) gatewayListener {
 
 func (w *gatewayListener) readSecrets(certificate func(name string) *Resource) error {
 	for _, c := range w.listener.GetCertificates() {
-		if registry.IsCertificateName(c.GetCertificate()) {
+		if policy.IsCertificateName(c.GetCertificate()) {
 			w.secrets = append(w.secrets, certificate(c.GetCertificate()))
 			continue
 		}

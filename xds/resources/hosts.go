@@ -6,7 +6,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
@@ -34,7 +34,7 @@ func NewHostWriter(role ir.Role, namespace string) (*HostWriter, error) {
 func (d Dialect) HostWriter(role ir.Role, namespace string) (*HostWriter, error) {
 	w := &HostWriter{routes: RouteName(role, namespace), dialect: d, edge: role == ir.RoleEdge}
 	if role != ir.RoleSidecar {
-		w.untrusted = httpfilters.HeaderSpellings(registry.IdentityHeaders())
+		w.untrusted = httpfilters.HeaderSpellings(policy.IdentityHeaders())
 	}
 	var err error
 	if w.retry, err = newRetries(false); err != nil {

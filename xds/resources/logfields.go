@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 )
 
@@ -59,10 +59,10 @@ const (
 )
 
 func fieldOf(name, tenant string) logField {
-	if header, is := strings.CutPrefix(name, registry.LogRequestHeader); is {
+	if header, is := strings.CutPrefix(name, policy.LogRequestHeader); is {
 		return logField{"%REQ(" + header + ")%", "request.headers['" + header + "']"}
 	}
-	if header, is := strings.CutPrefix(name, registry.LogResponseHeader); is {
+	if header, is := strings.CutPrefix(name, policy.LogResponseHeader); is {
 		return logField{"%RESP(" + header + ")%", "response.headers['" + header + "']"}
 	}
 	if name == "tenant" {
@@ -93,7 +93,7 @@ func logLine(format, tenant string) (string, error) {
 
 // writeLine replaces the fields of a line. next is the character after a field, if there is one.
 func writeLine(format, tenant string, write func(f logField, next string) string) (string, error) {
-	parts, err := registry.ParseLogLine("format", format)
+	parts, err := policy.ParseLogLine("format", format)
 	if err != nil {
 		return "", err
 	}

@@ -3,11 +3,11 @@ package resources
 import (
 	"testing"
 
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 func TestLogFields(t *testing.T) {
-	for _, name := range registry.LogFields {
+	for _, name := range policy.LogFields {
 		if fieldOf(name, "default").value == "" {
 			t.Errorf("Envoy has nothing for {%s}", name)
 		}

@@ -17,8 +17,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/registry/valid"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/naming"
@@ -42,7 +42,7 @@ func ParseUpstream(field, text, namespace string) (Upstream, error) {
 		return Upstream{}, fault.Field(field, "%q must have the form SERVICE[.NAMESPACE[.PORT]]=[IP:]PORT", text)
 	}
 	for _, label := range parts[:len(parts)-2] {
-		if err := registry.Label(field, label); err != nil {
+		if err := valid.Label(field, label); err != nil {
 			return Upstream{}, err
 		}
 	}

@@ -78,7 +78,7 @@ func alpn(p pb.Protocol) []string {
 // verification requires a certificate that an authority signed for one of the names, by default that of t.
 func verification(t *pb.BackendTLS, names []string) *tlsv3.CertificateValidationContext {
 	ca := proxyFile(envoyconf.SystemRoots)
-	if t.GetCa() != registry.SystemCA {
+	if t.GetCa() != policy.SystemCA {
 		ca = &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: t.GetCa()}}
 	}
 	if len(names) == 0 {

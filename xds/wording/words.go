@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
+	"supercluster/registry/policy"
+	"supercluster/registry/valid"
 	"supercluster/xds/urlpath"
 )
 
@@ -19,13 +20,13 @@ const SmallExpression = 90
 // ExpressionSize returns the size of the largest regular expression of a route.
 func ExpressionSize(r *pb.Route) int {
 	m := r.GetMatch()
-	size := max(registry.ExpressionSize(m.GetRegex()), registry.ExpressionSize(r.GetRewrite().GetRegex()))
+	size := max(valid.RegexpSize(m.GetRegex()), valid.RegexpSize(r.GetRewrite().GetRegex()))
 	for _, v := range slices.Concat([]string{m.GetHostPattern(), r.GetRedirect().GetRegex()}, m.GetExcept().GetPaths(), m.GetExcept().GetHostPatterns()) {
-		size = max(size, registry.ExpressionSize(v))
+		size = max(size, valid.RegexpSize(v))
 	}
 	for _, values := range []map[string]string{m.GetHeaderPatterns(), m.GetQueryPatterns(), m.GetExcept().GetHeaderPatterns()} {
 		for v := range maps.Values(values) {
-			size = max(size, registry.ExpressionSize(v))
+			size = max(size, valid.RegexpSize(v))
 		}
 	}
 	return size
@@ -86,7 +87,7 @@ func MatchedPaths(r *pb.Route) string {
 		return "every path"
 	case r.GetWholeSegments() && !strings.HasSuffix(prefix, "/"):
 		return prefix + " and the paths below it"
-	case strings.HasSuffix(prefix, "/") || registry.EndsOpen(prefix) || m.GetStartsWith() != "":
+	case strings.HasSuffix(prefix, "/") || policy.EndsOpen(prefix) || m.GetStartsWith() != "":
 		return "paths that start with " + prefix
 	default:
 		return "paths that start with " + prefix + ", including within a segment, because an earlier version wrote the route"
@@ -138,10 +139,10 @@ func GoesTo(r *pb.Route) string {
 	}
 	sum, parts := uint32(0), []string(nil)
 	for _, b := range r.GetBackends() {
-		sum += registry.WeightOf(b)
+		sum += policy.WeightOf(b)
 	}
 	for _, b := range r.GetBackends() {
-		share := strings.TrimSuffix(fmt.Sprintf("%.1f", 100*float64(registry.WeightOf(b))/float64(sum)), ".0")
+		share := strings.TrimSuffix(fmt.Sprintf("%.1f", 100*float64(policy.WeightOf(b))/float64(sum)), ".0")
 		to := share + "% " + place(b.GetService(), b.GetNamespace(), b.GetPort())
 		if b.GetStatus() != 0 {
 			to = fmt.Sprintf("%s%% answer %d", share, b.GetStatus())

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/api/diagnosis"
 	"supercluster/client"
-	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
 )
@@ -26,7 +26,7 @@ type App struct {
 	// LookupEnv, if set, tells a variable that is empty from one that is not set.
 	LookupEnv func(string) (string, bool)
 	// Local reads and checks the configuration of a node on this machine.
-	Local func(cmd *cobra.Command, file string) doctor.Local
+	Local func(cmd *cobra.Command, file string) diagnosis.Local
 
 	// Flags is set when the command line is parsed.
 	Flags Flags

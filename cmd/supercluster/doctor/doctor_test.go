@@ -10,7 +10,7 @@ import (
 )
 
 func TestJudgeSync_IgnoresOneOutlier(t *testing.T) {
-	for slow, want := range map[int]Result{1: OK, 10: Warning} {
+	for slow, want := range map[int]diagnosis.Result{1: diagnosis.OK, 10: diagnosis.Warning} {
 		times := append(slices.Repeat([]time.Duration{time.Second}, slow), make([]time.Duration, syncSamples-slow)...)
 		if got := diagnosis.Run("", func(c *diagnosis.Check) { judgeSync(c, times) }); got[0].Result != want {
 			t.Errorf("%d slow calls: %v, want %s", slow, got, want)

@@ -26,10 +26,11 @@ const (
 )
 
 // Machine judges this machine as the place of a node.
-func Machine(ctx context.Context, l Local) []Finding {
+func Machine(ctx context.Context, l diagnosis.Local) []diagnosis.Finding {
 	found := diagnosis.Run("configuration", func(c *diagnosis.Check) {
 		if l.Err != nil {
-			c.Add(Failed, "fix the configuration; run doctor as the server's user, who owns the keys", "%s", strings.ReplaceAll(l.Err.Error(), "\n", "; "))
+			c.Add(diagnosis.Failed, "fix the configuration; run doctor as the server's user, who owns the keys", "%s",
+				strings.ReplaceAll(l.Err.Error(), "\n", "; "))
 		}
 		c.Pass("valid, including the certificates and keys that it references")
 	})
@@ -59,7 +60,7 @@ func existingParent(dir string) string {
 func syncTime(ctx context.Context, c *diagnosis.Check, dir string) {
 	times, err := measureSync(ctx, dir)
 	if err != nil {
-		c.Add(Failed, "data-dir must be a directory that the server's user can write to; run doctor as that user", "%v", err)
+		c.Add(diagnosis.Failed, "data-dir must be a directory that the server's user can write to; run doctor as that user", "%v", err)
 		return
 	}
 	judgeSync(c, times)
@@ -69,7 +70,8 @@ func judgeSync(c *diagnosis.Check, times []time.Duration) {
 	slices.Sort(times)
 	median, p90 := times[len(times)/2].Round(time.Microsecond), times[len(times)*9/10].Round(time.Microsecond)
 	if p90 > slowSync {
-		c.Add(Warning, "every write waits for fsync: put data-dir on a dedicated SSD", "median %v, p90 %v, above %v", median, p90, slowSync)
+		c.Add(diagnosis.Warning, "every write waits for fsync: put data-dir on a dedicated SSD", "median %v, p90 %v, above %v", median, p90,
+			slowSync)
 	}
 	c.Pass("median %v, p90 %v", median, p90)
 }
@@ -100,7 +102,7 @@ func measureSync(ctx context.Context, dir string) (times []time.Duration, err er
 	return times, nil
 }
 
-func localPorts(c *diagnosis.Check, l Local) {
+func localPorts(c *diagnosis.Check, l diagnosis.Local) {
 	if l.Running {
 		c.Pass("a server is running and responds at %s", l.Config.Listen.Probe)
 		return
@@ -114,9 +116,9 @@ func localPorts(c *diagnosis.Check, l Local) {
 			err = bind("udp", one.Addr)
 		}
 		if errors.Is(err, syscall.EACCES) {
-			c.Add(Warning, "the server requires CAP_NET_BIND_SERVICE, which the packaged systemd unit grants", "%s: %v", one.Key, err)
+			c.Add(diagnosis.Warning, "the server requires CAP_NET_BIND_SERVICE, which the packaged systemd unit grants", "%s: %v", one.Key, err)
 		} else if err != nil {
-			c.Add(Failed, "stop the program that uses the port, or choose another address of this machine", "%s: %v", one.Key, err)
+			c.Add(diagnosis.Failed, "stop the program that uses the port, or choose another address of this machine", "%s: %v", one.Key, err)
 		}
 	}
 	c.Pass("all ports are available")

@@ -17,6 +17,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/registry/policy"
 )
 
 // Copies compares a namespace with that of a peer. Package federation implements it.
@@ -151,7 +152,7 @@ func needPolicyServices(v *registry.View, in registry.NamespaceKey, need func(na
 	}
 	for p := range v.TrafficPolicies(record.KindAccess, in.Tenant, in.Namespace) {
 		m := p.Policy.(*pb.Access)
-		if registry.NeedsAuthService(m) {
+		if policy.NeedsAuthService(m) {
 			need(registry.DefaultNamespace)
 		}
 		need(cmp.Or(m.GetConsumerNamespace(), in.Namespace))

@@ -8,6 +8,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/registry/policy"
 )
 
 // presence has the aliases of the regions with instances of a service, and whether one of those can serve.
@@ -15,7 +16,7 @@ type presence map[uint32]bool
 
 // presenceOf returns nothing for the services that exist only to run their own region.
 func presenceOf(v *registry.View, s *registry.ServiceView) presence {
-	if s.HoldsNodes() || s.Key.Name == plan.MeshGatewayService || s.Key.Name == registry.AuthService {
+	if s.HoldsNodes() || s.Key.Name == plan.MeshGatewayService || s.Key.Name == policy.AuthService {
 		return nil
 	}
 	p := presence{}
@@ -110,7 +111,7 @@ func serviceReason(v *registry.View, s *registry.ServiceView) string {
 // routeReason returns why a route depends on this region, or "".
 func routeReason(v *registry.View, route *pb.Route) string {
 	for _, b := range route.GetBackends() {
-		if r, ok := v.RegionNamed(b.GetRegion()); ok && b.GetRegion() != "" && r.IsLocal() && registry.WeightOf(b) > 0 {
+		if r, ok := v.RegionNamed(b.GetRegion()); ok && b.GetRegion() != "" && r.IsLocal() && policy.WeightOf(b) > 0 {
 			return "a backend names the region"
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/routing"
-	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
@@ -72,7 +71,7 @@ func (s settings) apply(q ir.Request) ir.Request {
 	if s.https {
 		headers[forwardedProto] = "https"
 	}
-	identity := httpfilters.HeaderSpellings(registry.IdentityHeaders())
+	identity := httpfilters.HeaderSpellings(policy.IdentityHeaders())
 	for _, sent := range slices.Sorted(maps.Keys(q.Headers)) {
 		switch name, value := strings.ToLower(sent), q.Headers[sent]; {
 		case s.dropUnderscores && strings.Contains(name, "_"), s.gateway && slices.Contains(identity, name):

@@ -11,7 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/region"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 )
@@ -156,7 +156,7 @@ func (h *Host) removeFormerServers(ctx context.Context) error {
 	servers := h.cfg.Region.Nodes()
 	for _, member := range r.store.Nodes() {
 		node, zone := roster.SplitZone(member.Name)
-		listed := slices.ContainsFunc(servers, func(s region.NodeStatus) bool { return s.Name == node })
+		listed := slices.ContainsFunc(servers, func(s regioninfo.NodeStatus) bool { return s.Name == node })
 		if zone == h.self && !listed && !member.Alive && member.Role != roster.Leaving {
 			return r.store.Members().Remove(ctx, "region "+h.name(h.self), member.Name)
 		}

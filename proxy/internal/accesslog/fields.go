@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"supercluster/proxy/internal/message"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // The default fields of JSON and OTLP. They exclude the query and the headers that may have secrets.
@@ -111,10 +111,10 @@ var fields = map[string]field{
 
 // fieldNamed returns the zero value for an unknown name.
 func fieldNamed(name string) field {
-	if h, ok := strings.CutPrefix(name, registry.LogRequestHeader); ok {
+	if h, ok := strings.CutPrefix(name, policy.LogRequestHeader); ok {
 		return requestHeader(strings.ToLower(h))
 	}
-	if h, ok := strings.CutPrefix(name, registry.LogResponseHeader); ok {
+	if h, ok := strings.CutPrefix(name, policy.LogResponseHeader); ok {
 		return header(strings.ToLower(h), func(e *entry) (message.Header, int64) { return e.response.Header, e.response.Length })
 	}
 	return fields[name]

@@ -11,7 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 const (
@@ -44,10 +44,10 @@ type part struct {
 func newLayout(c *pb.AccessLog, defaults, summary string) (l *layout, err error) {
 	l = &layout{}
 	switch c.GetFormat() {
-	case "", registry.LogJSON:
+	case "", policy.LogJSON:
 		l.json = true
 		l.line, err = compile(summary, fields["time"])
-	case registry.LogCombined:
+	case policy.LogCombined:
 		l.line, err = compile(combined, startTime(combinedTime))
 	default:
 		l.line, err = compile(c.GetFormat(), fields["time"])
@@ -68,7 +68,7 @@ func newLayout(c *pb.AccessLog, defaults, summary string) (l *layout, err error)
 }
 
 func compile(format string, timeField field) (template, error) {
-	parts, err := registry.ParseLogLine("format", format)
+	parts, err := policy.ParseLogLine("format", format)
 	t := make(template, len(parts))
 	for n, p := range parts {
 		t[n] = part{literal: p.Text, field: fieldNamed(p.Field)}

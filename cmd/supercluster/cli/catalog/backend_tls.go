@@ -9,7 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // tlsFlags are how the certificates of instances are verified, as flags.
@@ -28,7 +28,7 @@ func (t *tlsFlags) add(f *pflag.FlagSet, prefix, of string) {
 // message returns what the flags say; nil if none was given.
 func (t *tlsFlags) message(a *cli.App) (*pb.BackendTLS, error) {
 	m := proto.CloneOf(&t.tls)
-	if t.ca != "" && t.ca != registry.SystemCA {
+	if t.ca != "" && t.ca != policy.SystemCA {
 		pem, err := a.ReadFile(t.ca)
 		if err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/proxy/standalone"
 	"supercluster/registry"
+	"supercluster/registry/valid"
 )
 
 type explainer interface {
@@ -25,7 +26,7 @@ func askExplainer(a *cli.App, cmd *cobra.Command, paths []string, fn func(contex
 	}
 	in := registry.NamespaceOf(cmd.Flag("tenant").Value.String(), a.Flags.Namespace)
 	err := cmp.Or(a.CheckOutput(), cli.RejectServerFlags(cmd),
-		registry.Label("--tenant", in.Tenant), registry.Label("--namespace", in.Namespace))
+		valid.Label("--tenant", in.Tenant), valid.Label("--namespace", in.Namespace))
 	if err != nil {
 		return err
 	}

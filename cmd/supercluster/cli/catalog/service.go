@@ -14,7 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
 
@@ -238,7 +238,7 @@ func serviceTable(t *cli.Table, r *pb.GetServiceResponse) {
 		t.Note("fail-closed: clients receive no endpoints when no instance is healthy")
 	}
 	if s.GetTls() != nil {
-		t.Note("%s", registry.TLSText(s.GetTls()))
+		t.Note("%s", policy.TLSText(s.GetTls()))
 	}
 	if version := s.GetProxyProtocol(); version != pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED {
 		t.Note("proxies send a PROXY protocol header of version %d", version.Number())

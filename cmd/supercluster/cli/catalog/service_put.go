@@ -15,6 +15,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 func servicePutCommand(a *cli.App) *cobra.Command {
@@ -134,7 +135,7 @@ func patchService(patch *cli.Patch, stored, given *pb.Service) error {
 // clearDefaultTLS clears the CA and the name if they are the defaults. The server rejects them together with insecure_skip_verify,
 // and fills them in again when certificates are verified.
 func clearDefaultTLS(s *pb.Service) {
-	if s.GetTls().GetCa() == registry.SystemCA {
+	if s.GetTls().GetCa() == policy.SystemCA {
 		s.Tls.Ca = ""
 	}
 	if registry.AcceptsHostNames(s.GetNamespace(), s.GetName(), s.GetTls()) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/api/diagnosis"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/base/fault"
@@ -16,9 +17,9 @@ type examination struct {
 	file    string
 	offline bool
 
-	local    doctor.Local
-	survey   *doctor.Survey // nil when offline
-	findings []doctor.Finding
+	local    diagnosis.Local
+	survey   *diagnosis.Survey // nil when offline
+	findings []diagnosis.Finding
 }
 
 func examinationFlags(cmd *cobra.Command) *examination {
@@ -42,7 +43,10 @@ func examine(a *cli.App, cmd *cobra.Command, e *examination) error {
 		return fault.New(fault.Invalid, "--offline requires --config").WithHint("specify the configuration file of the node on this machine")
 	}
 	if e.file == "" {
-		e.findings = []doctor.Finding{{Check: "disk fsync", Result: doctor.Skipped, Detail: "can only be measured on a node's machine", Advice: "run doctor with --config on that machine"}}
+		e.findings = []diagnosis.Finding{{
+			Check: "disk fsync", Result: diagnosis.Skipped, Detail: "can only be measured on a node's machine",
+			Advice: "run doctor with --config on that machine",
+		}}
 	} else {
 		e.local = a.Local(cmd, e.file)
 		e.findings = doctor.Machine(cmd.Context(), e.local)
@@ -62,7 +66,7 @@ func examine(a *cli.App, cmd *cobra.Command, e *examination) error {
 	}
 	e.survey = surveyRegion(a, cmd)
 	e.survey.Local = e.local
-	e.findings = append(e.findings, doctor.Region(e.survey)...)
+	e.findings = append(e.findings, diagnosis.Region(e.survey)...)
 	return cmd.Context().Err()
 }
 
@@ -89,8 +93,8 @@ The exit code is 1 if a check fails or, with --strict, if there is a warning.`,
 		if err := examine(a, cmd, e); err != nil {
 			return err
 		}
-		marks := map[doctor.Result]string{doctor.OK: "✓", doctor.Warning: "!", doctor.Failed: "✗", doctor.Skipped: "-"}
-		count, t := map[doctor.Result]int{}, cli.Table{}
+		marks := map[diagnosis.Result]string{diagnosis.OK: "✓", diagnosis.Warning: "!", diagnosis.Failed: "✗", diagnosis.Skipped: "-"}
+		count, t := map[diagnosis.Result]int{}, cli.Table{}
 		for _, f := range e.findings {
 			count[f.Result]++
 			t.Add(marks[f.Result]+" "+f.Check, f.Detail)
@@ -101,8 +105,8 @@ The exit code is 1 if a check fails or, with --strict, if there is a warning.`,
 		if err := a.PrintPlain(e.findings, &t); err != nil {
 			return err
 		}
-		if count[doctor.Failed] > 0 || *strict && count[doctor.Warning] > 0 {
-			return fmt.Errorf("%s, %s", cli.CountText(count[doctor.Failed], "failure"), cli.CountText(count[doctor.Warning], "warning"))
+		if count[diagnosis.Failed] > 0 || *strict && count[diagnosis.Warning] > 0 {
+			return fmt.Errorf("%s, %s", cli.CountText(count[diagnosis.Failed], "failure"), cli.CountText(count[diagnosis.Warning], "warning"))
 		}
 		return nil
 	}

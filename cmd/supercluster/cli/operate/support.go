@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/diagnosis"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/base/fault"
@@ -88,7 +89,7 @@ func bundleLog(a *cli.App, b doctor.Bundle, path string) (err error) {
 	return err
 }
 
-func bundleLocal(ctx context.Context, a *cli.App, b doctor.Bundle, l doctor.Local) {
+func bundleLocal(ctx context.Context, a *cli.App, b doctor.Bundle, l diagnosis.Local) {
 	if l.Config == nil {
 		return
 	}
@@ -107,7 +108,7 @@ func bundleLocal(ctx context.Context, a *cli.App, b doctor.Bundle, l doctor.Loca
 	}
 }
 
-func bundleRegion(b doctor.Bundle, s *doctor.Survey) {
+func bundleRegion(b doctor.Bundle, s *diagnosis.Survey) {
 	if s.Err != nil {
 		b.Add("region", nil, s.Err)
 		return

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/api/diagnosis"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
@@ -20,8 +21,8 @@ import (
 
 // surveyRegion asks a server about its region, and then every living member about itself. Those calls run concurrently, each with a
 // connection and a time limit of its own, so that one that hangs does not cost the other answers.
-func surveyRegion(a *cli.App, cmd *cobra.Command) *doctor.Survey {
-	s := &doctor.Survey{Now: time.Now()}
+func surveyRegion(a *cli.App, cmd *cobra.Command) *diagnosis.Survey {
+	s := &diagnosis.Survey{Now: time.Now()}
 	ask := func(server string, fn func(context.Context, *cli.Client) error) error {
 		one := *a
 		if server != "" {
@@ -55,7 +56,7 @@ func surveyRegion(a *cli.App, cmd *cobra.Command) *doctor.Survey {
 			return err
 		})
 	})
-	s.Nodes = make([]doctor.Node, len(members.GetMembers()))
+	s.Nodes = make([]diagnosis.Node, len(members.GetMembers()))
 	for i, m := range members.GetMembers() {
 		n := &s.Nodes[i]
 		n.Member = m
@@ -74,7 +75,7 @@ func surveyRegion(a *cli.App, cmd *cobra.Command) *doctor.Survey {
 	return s
 }
 
-func surveyNode(ctx context.Context, a *cli.App, c *cli.Client, regionID string, n *doctor.Node) error {
+func surveyNode(ctx context.Context, a *cli.App, c *cli.Client, regionID string, n *diagnosis.Node) error {
 	status, err := c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{ReadSecrets: true})
 	if err != nil {
 		return errors.New(errtext.Of(err))

@@ -9,6 +9,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/registry"
+	"supercluster/registry/format"
 )
 
 // SchemaCommand returns the `schema` command.
@@ -70,7 +71,7 @@ func checkSchema(ctx context.Context, a *cli.App, c *cli.Client, s *pb.Schema) e
 	}
 	found, t := []broken{}, &cli.Table{Header: []string{"NAME", "PROBLEM"}}
 	for _, entry := range all {
-		if err := registry.Breaks(s, entry.GetFormat(), entry.GetValue()); err != nil {
+		if err := format.Validate(s, entry.GetFormat(), entry.GetValue()); err != nil {
 			found = append(found, broken{entry.GetName(), err.Error()})
 			t.Add(entry.GetName(), err.Error())
 		}

@@ -14,7 +14,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/mesh/xdsrelay"
-	"supercluster/registry"
+	"supercluster/registry/valid"
 )
 
 // relay holds the flags of agent xds.
@@ -95,7 +95,7 @@ func (r *relay) check(cmd *cobra.Command) (address xdsrelay.Address, mode fs.Fil
 		return address, 0, err
 	}
 	if cmd.Flags().Changed("service") {
-		if err := registry.Label("--service", r.service); err != nil {
+		if err := valid.Label("--service", r.service); err != nil {
 			return address, 0, err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"supercluster/proxy/standalone"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
+	"supercluster/registry/valid"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/resources"
 )
@@ -59,7 +60,7 @@ func (b *builtinRun) checkOptions() error {
 func (b *builtinRun) runFiles(cmd *cobra.Command) error {
 	in := registry.NamespaceOf(cmd.Flag("tenant").Value.String(), b.app.Flags.Namespace)
 	paths, err := envoyconf.ParseAllowedPaths("--allow-path", b.envoy.AllowPaths)
-	if err = cmp.Or(err, registry.Label("--tenant", in.Tenant), registry.Label("--namespace", in.Namespace)); err != nil {
+	if err = cmp.Or(err, valid.Label("--tenant", in.Tenant), valid.Label("--namespace", in.Namespace)); err != nil {
 		return err
 	}
 	p := standalone.Proxy{

@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/registry"
+	"supercluster/registry/valid"
 	"supercluster/xds/resources"
 )
 
@@ -35,7 +36,7 @@ func (p boundPort) overlaps(q boundPort) bool {
 // checkPorts validates the options of a sidecar with a Service, and that none of its ports clash.
 // in is the registration of Instance, or nil if that is not known.
 func (o *envoyOptions) checkPorts(in *pb.Instance) error {
-	if err := registry.Label("--service", o.Service); err != nil {
+	if err := valid.Label("--service", o.Service); err != nil {
 		return err
 	}
 	if o.Instance == "" && o.Listen == "" && len(o.Upstreams) == 0 && !o.Transparent {

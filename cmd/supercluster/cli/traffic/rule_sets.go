@@ -11,7 +11,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
+	"supercluster/registry/valid"
 	"supercluster/waf"
 	"supercluster/waf/rules"
 )
@@ -52,7 +52,7 @@ func (f *RuleSetsFlag) Read(a *cli.App) (map[string]*rules.Set, error) {
 	}
 	all := map[string]*rules.Set{}
 	for name, path := range f.paths {
-		if err := cmp.Or(registry.Label("--rules", name), cli.CheckLocalPath("--rules", path)); err != nil {
+		if err := cmp.Or(valid.Label("--rules", name), cli.CheckLocalPath("--rules", path)); err != nil {
 			return nil, err
 		}
 		set, err := waf.ReadRuleSet(path)

@@ -16,6 +16,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // authenticator holds the flags of `supercluster auth`.
@@ -27,7 +28,10 @@ type authenticator struct {
 
 // AuthCommand returns `supercluster auth`.
 func AuthCommand(a *cli.App) *cobra.Command {
-	f := authenticator{calloutServer: calloutServer{name: "auth", title: "the authenticator", service: registry.AuthService, namespace: registry.DefaultNamespace, maxRequest: 256 << 10}}
+	f := authenticator{calloutServer: calloutServer{
+		name: "auth", title: "the authenticator", service: policy.AuthService,
+		namespace: registry.DefaultNamespace, maxRequest: 256 << 10,
+	}}
 	cmd := &cobra.Command{
 		Use: "auth", Short: "Run the authenticator, which verifies API keys, passwords, tokens and logins for proxies",
 		Long: `Run the authenticator, which verifies API keys, passwords, tokens and logins for proxies.

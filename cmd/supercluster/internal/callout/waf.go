@@ -11,7 +11,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/traffic"
 	"supercluster/internal/base/fault"
-	"supercluster/registry"
+	"supercluster/registry/valid"
 	"supercluster/waf"
 )
 
@@ -106,7 +106,7 @@ func (f *firewall) check(cmd *cobra.Command) error {
 	if f.unregistered && cli.FlagIsSet(cmd, "service") {
 		return fault.Field("--service", "has no effect with --unregistered").WithHint("omit one of the flags")
 	}
-	return registry.Label("--service", f.service)
+	return valid.Label("--service", f.service)
 }
 
 func reportFindings(ctx context.Context, c *cli.Client, events []*pb.FirewallEvent) error {

@@ -6,17 +6,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"supercluster/cmd/supercluster/doctor"
+	"supercluster/api/diagnosis"
 	"supercluster/dns"
 	"supercluster/internal/config"
 	"supercluster/node"
 )
 
 // LocalNode reads the configuration of the node on this machine for doctor, and checks it as `server validate` does.
-func LocalNode(cmd *cobra.Command, file string) doctor.Local {
+func LocalNode(cmd *cobra.Command, file string) diagnosis.Local {
 	c, warnings, err := config.Load(config.Sources{File: file, Env: os.Environ()})
 	if err != nil {
-		return doctor.Local{Err: err}
+		return diagnosis.Local{Err: err}
 	}
 	if err = cmp.Or(c.Check(), dns.CheckDomains(c.DNS.Domain, c.DNS.Aliases)); err == nil {
 		warn(cmd, append(warnings, c.Warnings()...))
@@ -26,5 +26,5 @@ func LocalNode(cmd *cobra.Command, file string) doctor.Local {
 	}
 	running, keyID := node.Probe(cmd.Context(), c)
 	c = c.Effective()
-	return doctor.Local{Config: &c, Err: err, Running: running, SecretsKeyID: keyID}
+	return diagnosis.Local{Config: &c, Err: err, Running: running, SecretsKeyID: keyID}
 }

@@ -25,6 +25,7 @@ import (
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 	"supercluster/xds/ir"
 )
 
@@ -70,7 +71,7 @@ func route(t testing.TB, s *Set, format string, args ...any) func(authorization 
 	if err := prototext.Unmarshal(fmt.Appendf(nil, format, args...), l); err != nil {
 		t.Fatal(err)
 	}
-	l.Remove = registry.IdentityHeaders()
+	l.Remove = policy.IdentityHeaders()
 	f, err := s.Check(&pb.BuiltinPolicies{Access: &pb.BuiltinAccess{Levels: []*pb.BuiltinAccessLevel{l}}}, &filter.Scope{})
 	if err != nil {
 		t.Fatal(err)
