@@ -206,7 +206,8 @@ func TestRetire_RemovalInterruptsACall(t *testing.T) {
 		order := adoption.RegionOrder{Region: b.id, Principal: "ops"}
 		interrupted := func(kind fault.Kind) (*pb.MoveProgress, error) {
 			return adoption.New(adoption.Config{
-				Here: a.fed().here, Peers: a.fed().peers,
+				Here: a.fed().here, Peers: a.fed().peers, Silence: neverSilent,
+				Rejects: func([16]byte) bool { return false },
 				Ask: func(context.Context, [16]byte, rpc.Method, []byte) ([]byte, error) {
 					return nil, fault.New(kind, "no longer a peer")
 				},
@@ -235,7 +236,7 @@ func TestRetire_RefusedLinkIsNoHandover(t *testing.T) {
 		w.ends(err, "")
 		a.put(key, string(secret))
 		_, err = adoption.New(adoption.Config{
-			Here: a.fed().here, Peers: a.fed().peers,
+			Here: a.fed().here, Peers: a.fed().peers, Silence: neverSilent,
 			Secrets: func() adoption.Secrets { return struct{ adoption.Secrets }{} },
 			Rejects: func([16]byte) bool { return true },
 			Ask: func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error) {
@@ -248,3 +249,5 @@ func TestRetire_RefusedLinkIsNoHandover(t *testing.T) {
 		w.ends(err, "the link is refused")
 	})
 }
+
+func neverSilent([16]byte) (time.Duration, bool) { return 0, true }

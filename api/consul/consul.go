@@ -29,7 +29,6 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
-	"supercluster/secrets/envelope"
 )
 
 // Config holds the dependencies of the API.
@@ -61,9 +60,8 @@ type Config struct {
 	Metrics http.Handler
 	// DeadNodeTimeout is how long the node of a dead agent stays in the catalog. 0 keeps it.
 	DeadNodeTimeout time.Duration
-	// Logins, if set, stores Consul's ACLs. It has the key itself, so Secrets has no effect.
-	Logins  *logins.Service
-	Secrets *envelope.Key
+	// Logins stores Consul's ACLs.
+	Logins *logins.Service
 }
 
 // leader is a region that reports when this server leads it.
@@ -94,9 +92,7 @@ func New(cfg Config) (*API, error) {
 		Agents: agentsOf(cat),
 	})...)
 	a.addQueries(cfg, cat)
-	if cfg.Logins != nil {
-		a.endpoints = append(a.endpoints, acl.Endpoints(acl.Config{Logins: cfg.Logins, Views: cfg.Views})...)
-	}
+	a.endpoints = append(a.endpoints, acl.Endpoints(acl.Config{Logins: cfg.Logins, Views: cfg.Views})...)
 	intentions := intention.New(intention.Config{Core: cfg.Core, Views: cfg.Views, Follower: cfg.Follower, Keys: cfg.Keys, CA: cfg.Mesh.CA})
 	a.endpoints, a.tasks = append(a.endpoints, intentions.Endpoints()...), append(a.tasks, intentions.Run)
 	a.endpoints = append(a.endpoints, agents.Endpoints(agents.Config{Core: cfg.Core, Views: cfg.Views, Datacenter: cfg.RegionName, Servers: cfg.Servers})...)

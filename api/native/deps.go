@@ -42,6 +42,8 @@ type Proxies interface {
 	Proxies() []*pb.Proxy
 	// Traffic is what the Envoys among them handle, by service, route or proxy.
 	Traffic(by pb.TrafficBy) []*pb.Traffic
+	// TrafficHistory returns this node's part of the history of a service, a route or a proxy.
+	TrafficHistory(req *pb.GetTrafficHistoryRequest) *pb.GetTrafficHistoryResponse
 	// Applied counts for records of one tenant the clients that they concern, and those that have them. It fails if this node does not have
 	// the newest writes in time.
 	Applied(ctx context.Context, all []*pb.TrafficStatus) error

@@ -57,15 +57,9 @@ func (api *API) HandleTrafficHistory(_ context.Context, from string, payload []b
 	return proto.Marshal(api.ownHistory(req))
 }
 
-// historian is a Proxies that keeps a history. The method is optional because Proxies is a released
-// interface.
-type historian interface {
-	TrafficHistory(*pb.GetTrafficHistoryRequest) *pb.GetTrafficHistoryResponse
-}
-
 func (api *API) ownHistory(req *pb.GetTrafficHistoryRequest) *pb.GetTrafficHistoryResponse {
-	if h, ok := api.cfg.Proxies.(historian); ok {
-		return h.TrafficHistory(req)
+	if api.cfg.Proxies == nil {
+		return &pb.GetTrafficHistoryResponse{}
 	}
-	return &pb.GetTrafficHistoryResponse{}
+	return api.cfg.Proxies.TrafficHistory(req)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -21,6 +22,8 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
+	"supercluster/federation/rpc"
+	"supercluster/internal/base/fault"
 	"supercluster/limits"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -59,6 +62,10 @@ func newWorld(t *testing.T) *world {
 		Federation: placedTenants{&fakeFederation{node: "n1"}}, Survival: noChange{},
 		Adopter: adoption.New(adoption.Config{
 			Here: &local.Region{Store: h.region}, Peers: peering.New(peering.Config{Here: &local.Region{Store: h.region}}),
+			Silence: func([16]byte) (time.Duration, bool) { return 0, true }, Rejects: func([16]byte) bool { return false },
+			Ask: func(context.Context, [16]byte, rpc.Method, []byte) ([]byte, error) {
+				return nil, fault.New(fault.Unavailable, "this region cannot call its peers")
+			},
 		}),
 		SecretParts: secrets.Parts{Store: store.New(h.region, h.views, &clearKeys{})},
 		Metrics:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, shopMarker, rivalMarker) }),
@@ -245,6 +252,10 @@ func (bothTenants) Preview(_ context.Context, tenant string, _ []*pb.Resource) (
 		{Tenant: tenant, Namespace: "default", Clients: 1},
 		{Tenant: rival, Namespace: "default", Gateway: rivalMarker, Clients: 1},
 	}, nil
+}
+
+func (bothTenants) TrafficHistory(*pb.GetTrafficHistoryRequest) *pb.GetTrafficHistoryResponse {
+	return &pb.GetTrafficHistoryResponse{}
 }
 
 func (bothTenants) Status(_ context.Context, r *registry.RolloutView) *pb.RolloutStatus {

@@ -368,6 +368,10 @@ func (f fixedProxies) Preview(_ context.Context, tenant string, _ []*pb.Resource
 	return []*pb.TrafficChange{{Role: "edge", Tenant: tenant, Clients: uint32(len(f)), Kind: "routes", Names: []string{"shop.example"}}}, nil
 }
 
+func (fixedProxies) TrafficHistory(*pb.GetTrafficHistoryRequest) *pb.GetTrafficHistoryResponse {
+	return &pb.GetTrafficHistoryResponse{}
+}
+
 // What the Envoys of all nodes handle is one row for each service, the busiest first.
 func TestTraffic_OfEveryNode(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.Proxies = fixedProxies{} })

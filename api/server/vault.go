@@ -55,7 +55,7 @@ func allowTLS12(c *tls.Config) {
 	}
 }
 
-// vaultHandler is the handler of the Vault listener, and the vault.Gate and vault.Calls of its requests.
+// vaultHandler is the handler of the Vault listener, and the vault.Gate of its requests.
 type vaultHandler struct {
 	s     *Server
 	entry entry
@@ -78,7 +78,7 @@ func (s *Server) newVault(sealed func(context.Context) bool) http.Handler {
 		serve:  func(ctx context.Context, x httpExchange) { h.api.ServeHTTP(x.w, x.r.WithContext(ctx)) },
 	}
 	h.api = &vault.Handler{
-		Gate: h, Calls: h, Secrets: pb.NewSecretServiceClient(conn), Resources: pb.NewResourceServiceClient(conn), RBAC: pb.NewRBACServiceClient(conn),
+		Gate: h, Secrets: pb.NewSecretServiceClient(conn), Resources: pb.NewResourceServiceClient(conn), RBAC: pb.NewRBACServiceClient(conn),
 		Engines: s.cfg.SecretParts.Engines, EnginesOf: s.enginesOf, InGroup: s.groupHealth, Logins: s.logins,
 		Author: func(ctx context.Context) vaultengines.Author {
 			return vaultengines.Author{Write: s.core.Writes.Of(ctx, core.CallFrom(ctx).Caller, nil), Propose: s.core.Writes.Propose}

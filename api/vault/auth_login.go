@@ -52,7 +52,8 @@ func (c *authCall) tryLogin() (resp response, isLogin bool, err error) {
 	if m == nil || m.Type == typeToken {
 		return response{}, false, err
 	}
-	err = c.h.Calls.Serve(req.http, methodLogin, access.Request{Tenant: login.realm.Name.Tenant, Namespace: login.realm.Name.Namespace, Name: c.at}, func(ctx context.Context) (err error) {
+	want := access.Request{Tenant: login.realm.Name.Tenant, Namespace: login.realm.Name.Namespace, Name: c.at}
+	err = c.h.Gate.Serve(req.http, methodLogin, want, func(ctx context.Context) (err error) {
 		req.ctx, login.author = ctx, core.CallFrom(ctx).Caller
 		resp, err = login.login(m)
 		return err

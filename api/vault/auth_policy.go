@@ -299,9 +299,6 @@ func (c *authCall) capabilitiesAction(name string) action {
 
 // capabilitiesOf returns what the caller of a request may do on a path, by its policies or its roles.
 func (c *authCall) capabilitiesOf(as *request, path string) []string {
-	if c.h.kvOnly() {
-		return capabilitiesOn(*as, path)
-	}
 	as.space, _ = c.h.openVisible(as.ctx, as, (*vaultengines.Engines).Local) // after an error, it has no other mount
 	names := slices.DeleteFunc(capabilitiesOn(*as, path), func(name string) bool { return name == vaultpolicy.Deny })
 	if isRoot(&as.caller, c.realm) {

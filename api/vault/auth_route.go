@@ -106,7 +106,7 @@ func (h *Handler) serveAuth(req *request) (response, error) {
 	}
 	var resp response
 	wants := c.permissions(&a)
-	err := h.Calls.Serve(req.http, c.row(&a), wants[0], func(ctx context.Context) (err error) {
+	err := h.Gate.Serve(req.http, c.row(&a), wants[0], func(ctx context.Context) (err error) {
 		c.ctx, c.author = ctx, core.CallFrom(ctx).Caller
 		for _, want := range wants[1:] {
 			if err := c.author.Decide(want); err != nil {

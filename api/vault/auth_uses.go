@@ -27,10 +27,6 @@ func (h *Handler) useToken(req *request) error {
 	if !req.caller.Credential.Granted {
 		return nil
 	}
-	if h.kvOnly() {
-		return fault.New(fault.Denied, "this server cannot enforce the restrictions of a token that has policies").
-			WithHint("use a token from `supercluster token create`")
-	}
 	realm, t, found := h.Logins.GrantOf(&req.caller)
 	if !found {
 		return refused("the token has expired or was revoked")
@@ -44,7 +40,7 @@ func (h *Handler) useToken(req *request) error {
 	if err != nil || (d.Uses == 0 || free) && d.Networks.contains(req.address()) {
 		return err
 	}
-	return h.Calls.Serve(req.http, methodUseToken, anyToken, func(ctx context.Context) error {
+	return h.Gate.Serve(req.http, methodUseToken, anyToken, func(ctx context.Context) error {
 		if !d.Networks.contains(req.address()) {
 			return fault.New(fault.Denied, "the token of %q cannot be used from %v", req.caller.Name, req.address())
 		}

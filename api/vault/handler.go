@@ -20,10 +20,6 @@ type Gate interface {
 	Authenticate(r *http.Request) (access.Principal, error)
 	// Admit reports whether a caller may call a method, given by its full name, for a resource.
 	Admit(r *http.Request, caller access.Principal, method string, want access.Request) error
-}
-
-// Calls runs the operations that Vault's policies authorize.
-type Calls interface {
 	// Serve runs handle as a call of one of Methods, if the caller has a permission.
 	Serve(r *http.Request, m *Method, want access.Request, handle func(context.Context) error) error
 	// Delegate makes the further calls of a request act as a principal.
@@ -32,11 +28,9 @@ type Calls interface {
 
 // Handler serves the API. The clients are called with the context of the HTTP request.
 //
-// All fields are required except Calls, Engines, Author and Logins. Without Calls, Author or Logins, it serves
-// only KV version 2 at secret/, the status paths and the *-self paths, and Vault's policies grant nothing.
+// All fields are required except Engines, EnginesOf and InGroup.
 type Handler struct {
 	Gate      Gate
-	Calls     Calls
 	Secrets   pb.SecretServiceClient
 	Resources pb.ResourceServiceClient
 	RBAC      pb.RBACServiceClient
@@ -44,7 +38,7 @@ type Handler struct {
 	Engines *vaultengines.Engines
 	// EnginesOf, if set, replaces Engines. It returns those of the store that has a namespace.
 	EnginesOf func(registry.NamespaceKey) (*vaultengines.Engines, error)
-	// Author describes the caller of the call that a context of Calls.Serve belongs to.
+	// Author describes the caller of the call that a context of Gate.Serve belongs to.
 	Author func(ctx context.Context) vaultengines.Author
 	// Revoke revokes the token of the request that a context belongs to.
 	Revoke func(ctx context.Context) error
@@ -113,11 +107,6 @@ func (h *Handler) serve(req *request) (response, error) {
 	e, name, err := route(req.path)
 	if err != nil {
 		return response{}, err
-	}
-	if e == authEndpoint && h.kvOnly() {
-		if e = kvOnlyAuth[strings.TrimSuffix(req.path, "/")]; e == nil {
-			return response{}, errKVOnly()
-		}
 	}
 	if req.query, err = url.ParseQuery(r.URL.RawQuery); err != nil {
 		return response{}, fault.New(fault.Invalid, "the query of the URL is malformed")

@@ -137,7 +137,7 @@ func (h *Handler) delegate(req *request, capabilities []capability) error {
 	if req.capability == capList {
 		needed = needed || slices.ContainsFunc(req.mount.Folders(), func(folder string) bool { return !req.mayList(folder + req.key) })
 	}
-	if !needed || h.kvOnly() {
+	if !needed {
 		return nil
 	}
 	path := req.policyPath()
@@ -165,7 +165,7 @@ func (h *Handler) delegate(req *request, capabilities []capability) error {
 	in := req.in()
 	req.caller.Limit = nil // can has applied the limit
 	req.caller.Rights = access.NewRights([]access.Source{{Tenant: in.Tenant, Namespaces: []string{in.Namespace}, Rules: access.CompileRules([]*pb.RoleRule{rule}, "")}})
-	return h.Calls.Delegate(req.http, &req.caller)
+	return h.Gate.Delegate(req.http, &req.caller)
 }
 
 // explainHidden replaces the status 404 of a read with an error if the secret is a copy that another one hides.

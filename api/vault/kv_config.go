@@ -30,7 +30,7 @@ func (h *Handler) writeConfig(req *request) (response, error) {
 		return response{}, err
 	}
 	onlyDefault := old == store.MountConfig{} && next == store.MountConfig{MaxVersions: secretspec.DefaultMaxVersions}
-	if onlyDefault && (h.kvOnly() || !req.can(capUpdate, req.policyPath()) || !req.space.StoresConfig()) {
+	if onlyDefault && (!req.can(capUpdate, req.policyPath()) || !req.space.StoresConfig()) {
 		return response{}, nil
 	}
 	return methodWrite.guard(func(_ *Handler, req *request) (response, error) {

@@ -31,17 +31,14 @@ var (
 	methodIssue   = newMethod("Issue", core.ClassWrite, true)
 )
 
-// Methods lists the methods that Calls.Serve accepts.
+// Methods lists the methods that Gate.Serve accepts.
 var Methods = []*Method{methodRead, methodWrite, methodEncrypt, methodReveal, methodIssue, methodLogin, methodReadSelf, methodWriteSelf, methodUseToken}
 
 // guard returns an operation that runs op as a call of m, if the caller has the capability of the request
 // on its path. op finds the latest mounts in req.space.
 func (m *Method) guard(op operation) operation {
 	return func(h *Handler, req *request) (resp response, err error) {
-		if h.kvOnly() {
-			return response{}, errKVOnly()
-		}
-		err = h.Calls.Serve(req.http, m, req.need(req.capability, req.policyPath()), func(ctx context.Context) (err error) {
+		err = h.Gate.Serve(req.http, m, req.need(req.capability, req.policyPath()), func(ctx context.Context) (err error) {
 			if req.ctx = ctx; req.space == nil {
 				if req.space, err = h.open(ctx, req, (*vaultengines.Engines).Latest); err != nil {
 					return err

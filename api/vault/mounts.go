@@ -60,7 +60,7 @@ func describeMount(m *vaultengines.Mount) object {
 // seesMounts is false for a caller without a permission on any secret or path of the namespace. It then gets
 // only the built-in mount, and so learns nothing of the others.
 func (h *Handler) seesMounts(req *request) bool {
-	return !h.kvOnly() && (req.usesSecrets() || req.caller.Allows(req.need(capRead, "").ForAnyName()))
+	return req.usesSecrets() || req.caller.Allows(req.need(capRead, "").ForAnyName())
 }
 
 // opener is Engines.Local or Engines.Latest.
@@ -188,7 +188,7 @@ func (h *Handler) writeMount(req *request) (response, error) {
 	switch {
 	case !strings.HasSuffix(req.name, "/tune"):
 		return methodWrite.guard((*Handler).enableMount)(h, req)
-	case req.name != mount+"tune" || !h.kvOnly() && req.can(capUpdate, req.policyPath()):
+	case req.name != mount+"tune" || req.can(capUpdate, req.policyPath()):
 		return methodWrite.guard((*Handler).tuneMount)(h, req)
 	}
 	// Any caller may send the request of `vault kv enable-versioning secret`, as long as it changes nothing.

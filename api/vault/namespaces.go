@@ -10,9 +10,6 @@ import (
 // readNamespace reports whether NAMESPACE or TENANT/NAMESPACE exists. `nomad setup vault` asks for the value of
 // VAULT_NAMESPACE, without the header. The caller needs the capability in the namespace that it asks for.
 func (h *Handler) readNamespace(req *request) (resp response, err error) {
-	if h.kvOnly() {
-		return response{}, errKVOnly()
-	}
 	if req.name == "" {
 		return manageNamespaces(h, req)
 	}
@@ -20,7 +17,7 @@ func (h *Handler) readNamespace(req *request) (resp response, err error) {
 	if tenant, namespace, ok := strings.Cut(req.name, "/"); ok {
 		req.tenant, req.namespace = tenant, namespace
 	}
-	err = h.Calls.Serve(req.http, methodRead, req.need(capRead, req.policyPath()), func(context.Context) error {
+	err = h.Gate.Serve(req.http, methodRead, req.need(capRead, req.policyPath()), func(context.Context) error {
 		if in := req.in(); h.HasNamespace(in.Tenant, in.Namespace) {
 			resp = response{data: object{"id": in.Tenant + "/" + in.Namespace, "path": req.name + "/", "custom_metadata": object{}}}
 		} else {

@@ -38,14 +38,11 @@ type Config struct {
 	Age func(region [16]byte) (time.Duration, bool)
 	// ChannelAge is Age for one channel. By default, all channels are current.
 	ChannelAge func(feed.ChannelID) time.Duration
-	// Operator reports whether an operator of another region is one here, too.
-	Operator func(region [16]byte, principal string) bool
-	// TenantOperator is Operator for one tenant of this region. If it is set, it takes precedence.
+	// TenantOperator reports whether an operator of another region is one of a tenant of this region, too.
 	TenantOperator func(region [16]byte, principal string, tenant uint32) bool
 
 	// Moves, takeovers and retirements also need the time since any channel of a region was confirmed, calls
-	// to peers, and whether a peer rejects the connections of this region. By default, no region is silent,
-	// calls fail, and no peer rejects.
+	// to peers, and whether a peer rejects the connections of this region.
 	Silence func(region [16]byte) (time.Duration, bool)
 	Ask     func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error)
 	Rejects func(region [16]byte) bool
@@ -97,17 +94,6 @@ type placementID struct {
 func New(cfg Config) *Adopter {
 	if cfg.ChannelAge == nil {
 		cfg.ChannelAge = func(feed.ChannelID) time.Duration { return 0 }
-	}
-	if cfg.Silence == nil {
-		cfg.Silence = func([16]byte) (time.Duration, bool) { return 0, true }
-	}
-	if cfg.Ask == nil {
-		cfg.Ask = func(context.Context, [16]byte, rpc.Method, []byte) ([]byte, error) {
-			return nil, fault.New(fault.Unavailable, "this region cannot call its peers").WithHint("set adoption.Config.Ask")
-		}
-	}
-	if cfg.Rejects == nil {
-		cfg.Rejects = func([16]byte) bool { return false }
 	}
 	return &Adopter{
 		cfg: cfg, swept: map[placementID]int64{}, since: map[move.Attempt]time.Time{}, started: time.Now(), handovers: handovers{last: map[[16]byte]handover{}},

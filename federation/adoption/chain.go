@@ -108,8 +108,5 @@ func (a *Adopter) authorized(s *space, c *claim) bool {
 
 // operator reports whether an operator of a peer may change the homes of a namespace here.
 func (a *Adopter) operator(s *space, peer uint32, principal string) bool {
-	if a.cfg.TenantOperator != nil {
-		return a.cfg.TenantOperator(s.id(peer), principal, s.Space.Tenant)
-	}
-	return a.cfg.Operator(s.id(peer), principal)
+	return a.cfg.TenantOperator(s.id(peer), principal, s.Space.Tenant)
 }

@@ -37,7 +37,7 @@ type Config struct {
 	// Datacenter is the name of this region, and Node the name of this server.
 	Datacenter string
 	Node       string
-	// Servers, if set, returns the servers of this region.
+	// Servers returns the servers of this region.
 	Servers func() []wire.Server
 }
 
@@ -48,12 +48,7 @@ type Registrar struct {
 }
 
 // New returns a Registrar.
-func New(cfg Config) *Registrar {
-	if cfg.Servers == nil {
-		cfg.Servers = func() []wire.Server { return nil }
-	}
-	return &Registrar{cfg: cfg}
-}
+func New(cfg Config) *Registrar { return &Registrar{cfg: cfg} }
 
 // Endpoints returns the catalog's write endpoints and the agent endpoints of this server.
 func (g *Registrar) Endpoints() []endpoint.Endpoint {

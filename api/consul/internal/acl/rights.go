@@ -30,9 +30,6 @@ func InRegion(service *logins.Service, p *access.Principal, region *registry.Reg
 	}
 	there := *p
 	there.Rights = access.NewRights(nil)
-	if service == nil {
-		return &there
-	}
 	if realm, t, ok := service.GrantOf(p); ok && !staysLocal(realm, t) {
 		g := t.GetGrant()
 		rules := slices.Concat(g.GetRules(), []byte(regionSeparator+region.Name))

@@ -38,9 +38,9 @@ func (s settings) apply(rules []consulacl.Rule) []consulacl.Rule {
 	return rules
 }
 
-// HasKeyListPolicy reports whether the tokens of a namespace need "list" to list keys. service can be nil.
+// HasKeyListPolicy reports whether the tokens of a namespace need "list" to list keys.
 func HasKeyListPolicy(service *logins.Service, in registry.NamespaceKey) bool {
-	return service != nil && settingsOf(service.Realm(logins.Consul, in)).EnableKeyListPolicy
+	return settingsOf(service.Realm(logins.Consul, in)).EnableKeyListPolicy
 }
 
 // staysLocal reports whether a token is valid only in its own region.
