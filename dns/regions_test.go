@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -20,7 +21,7 @@ import (
 func (s *store) region(alias byte, name string, aliases ...string) {
 	s.t.Helper()
 	id := registry.RegionRecordKey([16]byte{alias}).Name
-	op, err := registry.PutRegionOp(&pb.Region{Id: id, Name: name, Aliases: aliases}, uint32(alias), registry.Write{})
+	op, err := memregion.PutRegionOp(&pb.Region{Id: id, Name: name, Aliases: aliases}, uint32(alias))
 	s.Must(op, err)
 }
 

@@ -47,27 +47,6 @@ func RegionValue(in *pb.Region) ([]byte, error) {
 	return encode(in)
 }
 
-// PutRegionOp writes a region under its local alias; that of this region is record.ScopeRegion.
-func PutRegionOp(in *pb.Region, alias uint32, w Write) (record.Op, error) {
-	if err := w.check(); err != nil {
-		return record.Op{}, err
-	}
-	id, ok := regionID(in.GetId())
-	if !ok {
-		return record.Op{}, fault.Field("region.id", "%s must be 32 lowercase hex digits", valid.Quote(in.GetId()))
-	}
-	if alias < record.ScopeRegion {
-		return record.Op{}, fault.Field("region.alias", "%d is not a valid region alias", alias)
-	}
-	value, err := RegionValue(in)
-	if err != nil {
-		return record.Op{}, err
-	}
-	op := put(RegionRecordKey(id), value)
-	op.Attributes.Flags = uint64(alias)
-	return w.txn(0, record.ShardSystem, nil, []record.TxnOp{op}, nil), nil
-}
-
 func normalRegion(in *pb.Region) error {
 	if err := RegionName("region.name", in.GetName()); err != nil {
 		return err

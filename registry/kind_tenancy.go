@@ -127,36 +127,6 @@ func (v *View) tenantOf(field, name string) (*pb.Tenant, error) {
 	return t, nil
 }
 
-// PutNodeOp writes the addresses of a server of the region.
-func PutNodeOp(in *pb.Node, w Write) (record.Op, error) {
-	if err := w.check(); err != nil {
-		return record.Op{}, err
-	}
-	if err := valid.InstanceID("node.name", in.GetName()); err != nil {
-		return record.Op{}, err
-	}
-	for _, a := range [...]struct{ field, value string }{
-		{"node.grpc_address", in.GetGrpcAddress()},
-		{"node.http_address", in.GetHttpAddress()},
-		{"node.raft_address", in.GetRaftAddress()},
-	} {
-		if a.value == "" {
-			continue
-		}
-		if err := valid.Line(a.field, a.value, valid.MaxHost); err != nil {
-			return record.Op{}, err
-		}
-		if !hasPort(a.value) {
-			return record.Op{}, fault.Field(a.field, "%s must be in the form host:port", valid.Quote(a.value))
-		}
-	}
-	value, err := encode(proto.CloneOf(in))
-	if err != nil {
-		return record.Op{}, err
-	}
-	return w.txn(0, record.ShardSystem, nil, []record.TxnOp{put(NodeRecordKey(in.GetName()), value)}, nil), nil
-}
-
 // hasPort reports whether an address ends in a port number, as `host:port` and `[v6]:port` do.
 func hasPort(s string) bool {
 	at := strings.LastIndexByte(s, ':')
@@ -165,11 +135,6 @@ func hasPort(s string) bool {
 	}
 	n, err := strconv.ParseUint(s[at+1:], 10, 16)
 	return err == nil && n > 0
-}
-
-// NodeRecordKey is the store's key of a server of the region.
-func NodeRecordKey(name string) record.Key {
-	return record.Key{Shard: record.ShardSystem, Kind: record.KindNode, Scope: record.ScopeRegion, Name: name}
 }
 
 // Tenants and namespaces as resources: a put creates one, or changes its settings.

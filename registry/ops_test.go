@@ -466,7 +466,7 @@ func TestTenancy(t *testing.T) {
 func TestNodes(t *testing.T) {
 	s := newStore(t)
 	for _, name := range []string{"n2", "n1"} {
-		op, err := PutNodeOp(&pb.Node{Name: name, Replica: 1, GrpcAddress: "10.0.0.1:8502"}, Write{})
+		op, err := putNodeOp(&pb.Node{Name: name, Replica: 1, GrpcAddress: "10.0.0.1:8502"})
 		if err != nil {
 			t.Fatal(err)
 		}

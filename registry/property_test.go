@@ -117,13 +117,13 @@ func (h *history) step(t *rapid.T) {
 	case 11:
 		h.placed(t, v, k.Service)
 	case 12:
-		op, err := PutNodeOp(&pb.Node{Name: pick(t, "node", someIDs[:2]), Replica: h.index}, Write{})
+		op, err := putNodeOp(&pb.Node{Name: pick(t, "node", someIDs[:2]), Replica: h.index})
 		h.propose(t, op, err)
 	case 13:
 		alias := uint32(rapid.IntRange(1, 3).Draw(t, "alias"))
-		op, err := PutRegionOp(&pb.Region{
+		op, err := putRegionOp(&pb.Region{
 			Id: RegionRecordKey([16]byte{byte(alias)}).Name, Name: pick(t, "region name", []string{"dc2", "dc3", "dc4"}),
-		}, alias, Write{})
+		}, alias)
 		h.propose(t, op, err)
 	default:
 		h.raw(t, v, k)

@@ -355,12 +355,12 @@ func TestTenancy_RefusesByField(t *testing.T) {
 	_, err = DeleteNamespaceOp(s.view, "nobody", "a", Write{})
 	wantFault(t, err, fault.NotFound, "tenant", "no tenant")
 	for address, text := range map[string]string{
-		"": "", "10.0.0.1:80": "", "[::1]:80": "", "n1.example:8502": "",
+		"10.0.0.1:80": "", "[::1]:80": "", "n1.example:8502": "",
 		"10.0.0.1": "host:port", "::1:80": "host:port", "a:": "host:port", "a:0": "host:port", "a:70000": "host:port", "[::1:80": "host:port",
 		"a\n:80": "control",
 	} {
-		_, err = PutNodeOp(&pb.Node{Name: "n1", GrpcAddress: address}, Write{})
-		wantFault(t, err, fault.Invalid, "node.grpc_address", text)
+		_, err = RegionValue(&pb.Region{Name: "dc2", Addresses: []string{address}})
+		wantFault(t, err, fault.Invalid, "region.addresses[0]", text)
 	}
 }
 

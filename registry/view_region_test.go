@@ -49,7 +49,7 @@ func foreign(t failer, alias uint32, kind record.Kind, name string, at uint64, m
 
 func (s *store) region(t failer, alias uint32, name string, aliases ...string) {
 	t.Helper()
-	op, err := PutRegionOp(&pb.Region{Id: RegionRecordKey(dc(byte(alias))).Name, Name: name, Aliases: aliases}, alias, Write{})
+	op, err := putRegionOp(&pb.Region{Id: RegionRecordKey(dc(byte(alias))).Name, Name: name, Aliases: aliases}, alias)
 	if err != nil {
 		t.Fatalf("region: %v", err)
 	}
@@ -170,7 +170,7 @@ func TestRegions_OurNameIsOurs(t *testing.T) {
 		}
 	}
 	s.region(t, 2, "dc2") // one alias for two regions: a mistake, in which the lower id counts
-	s.must(t, made(t)(PutRegionOp(&pb.Region{Id: RegionRecordKey(dc(9)).Name, Name: "dc9"}, 2, Write{})))
+	s.must(t, made(t)(putRegionOp(&pb.Region{Id: RegionRecordKey(dc(9)).Name, Name: "dc9"}, 2)))
 	var all []string
 	for r := range s.view.Regions() {
 		all = append(all, r.Name)
@@ -242,24 +242,19 @@ func TestRegions_PlacedRecordsShowTheirHome(t *testing.T) {
 	}
 }
 
-func TestPutRegionOp_Refuses(t *testing.T) {
-	id := RegionRecordKey(dc(2)).Name
+func TestRegionValue_Rejects(t *testing.T) {
 	tests := []struct {
 		field string
 		in    *pb.Region
-		alias uint32
 	}{
-		{"region.id", &pb.Region{Id: "dc2", Name: "dc2"}, 2},
-		{"region.id", &pb.Region{Id: strings.ToUpper("AA" + id[2:]), Name: "dc2"}, 2},
-		{"region.alias", &pb.Region{Id: id, Name: "dc2"}, 0},
-		{"region.name", &pb.Region{Id: id}, 2},
-		{"region.name", &pb.Region{Id: id, Name: "global"}, 2},
-		{"region.name", &pb.Region{Id: id, Name: "addr"}, 2},
-		{"region.aliases[1]", &pb.Region{Id: id, Name: "dc2", Aliases: []string{"old", "ns"}}, 2},
-		{"region.addresses[0]", &pb.Region{Id: id, Name: "dc2", Addresses: []string{"nowhere"}}, 2},
+		{"region.name", &pb.Region{}},
+		{"region.name", &pb.Region{Name: "global"}},
+		{"region.name", &pb.Region{Name: "addr"}},
+		{"region.aliases[1]", &pb.Region{Name: "dc2", Aliases: []string{"old", "ns"}}},
+		{"region.addresses[0]", &pb.Region{Name: "dc2", Addresses: []string{"nowhere"}}},
 	}
 	for _, tt := range tests {
-		_, err := PutRegionOp(tt.in, tt.alias, Write{})
+		_, err := RegionValue(tt.in)
 		if f := new(fault.Error); !errors.As(err, &f) || f.Field != tt.field {
 			t.Errorf("%v: %v, want %s", tt.in, err, tt.field)
 		}

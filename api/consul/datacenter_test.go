@@ -18,6 +18,7 @@ import (
 	"supercluster/api/server"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -100,7 +101,7 @@ func linkedDatacenters(t *testing.T, change ...func(*server.Config)) *datacenter
 		c := &client{testServer: ownServer(t, change...), t: t, tenant: tenant, namespace: "default"}
 		_, err := pb.NewTenantServiceClient(c.conn).CreateTenant(t.Context(), &pb.CreateTenantRequest{Tenant: &pb.Tenant{Name: tenant}})
 		c.must(err)
-		op, err := registry.PutRegionOp(&pb.Region{Id: registry.RegionRecordKey(id).Name, Name: peer}, 2, registry.Write{})
+		op, err := memregion.PutRegionOp(&pb.Region{Id: registry.RegionRecordKey(id).Name, Name: peer}, 2)
 		c.must(err)
 		_, err = c.region.Propose(t.Context(), op)
 		c.must(err)

@@ -22,6 +22,7 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/dns"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -238,7 +239,7 @@ func (c *client) withReplicas() *registry.View {
 		v, _ = v.Next([]record.Commit{{Position: at, Events: []record.Event{{Type: record.EventPut, Record: r}}}})
 	}
 	for _, n := range []byte{2, 3, 4} {
-		op, err := registry.PutRegionOp(&pb.Region{Id: registry.RegionRecordKey([16]byte{n}).Name, Name: fmt.Sprint("dc", n)}, uint32(n), registry.Write{})
+		op, err := memregion.PutRegionOp(&pb.Region{Id: registry.RegionRecordKey([16]byte{n}).Name, Name: fmt.Sprint("dc", n)}, uint32(n))
 		c.must(err)
 		put(record.Record{Key: op.Txn.Then[0].Key, Value: op.Txn.Then[0].Value, Attributes: op.Txn.Then[0].Attributes})
 	}

@@ -7,6 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -25,8 +26,8 @@ func TestForward_SharedToken(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	propose(registry.PutRegionOp(&pb.Region{Id: homeID, Name: "dc2"}, 1, registry.Write{}))
-	propose(registry.PutRegionOp(&pb.Region{Id: dc1ID, Name: "dc1"}, 2, registry.Write{}))
+	propose(memregion.PutRegionOp(&pb.Region{Id: homeID, Name: "dc2"}, 1))
+	propose(memregion.PutRegionOp(&pb.Region{Id: dc1ID, Name: "dc1"}, 2))
 	r.putAtHome(t, "{'binding': {'name': 'ci', 'roles': ['editor'], 'subjects': [{'token': 'ci'}]}}")
 	tokens := pb.NewRBACServiceClient(r.home.conn)
 	created, err := tokens.CreateToken(t.Context(), &pb.CreateTokenRequest{Name: "ci", Regions: []string{dc1ID}})

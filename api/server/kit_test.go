@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/federation"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -49,7 +50,7 @@ func (r *fakeRegion) joined(t testing.TB, name string) {
 func (r *fakeRegion) imported(t testing.TB, ins ...*pb.Instance) {
 	t.Helper()
 	id := [16]byte{2}
-	op, err := registry.PutRegionOp(&pb.Region{Id: registry.RegionRecordKey(id).Name, Name: "dc2"}, 2, registry.Write{})
+	op, err := memregion.PutRegionOp(&pb.Region{Id: registry.RegionRecordKey(id).Name, Name: "dc2"}, 2)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/registry"
 )
 
@@ -33,7 +34,7 @@ func twoRegions(t testing.TB, edit ...func(*Config)) *harness {
 func TestLookup_RegionNameOfTwo(t *testing.T) {
 	h, ctx := twoRegions(t), t.Context()
 	third := registry.RegionRecordKey([16]byte{3}).Name
-	op, err := registry.PutRegionOp(&pb.Region{Id: third, Name: "dc2"}, 3, registry.Write{})
+	op, err := memregion.PutRegionOp(&pb.Region{Id: third, Name: "dc2"}, 3)
 	if err != nil {
 		t.Fatal(err)
 	}

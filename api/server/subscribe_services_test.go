@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -104,7 +105,7 @@ func TestSubscribe_FollowsTheReachOfRegions(t *testing.T) {
 	var reach changingReach
 	h := twoRegions(t, reach.configure)
 	dc3 := [16]byte{3}
-	op, err := registry.PutRegionOp(&pb.Region{Id: registry.RegionRecordKey(dc3).Name, Name: "dc3"}, 3, registry.Write{})
+	op, err := memregion.PutRegionOp(&pb.Region{Id: registry.RegionRecordKey(dc3).Name, Name: "dc3"}, 3)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,13 +18,14 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
-	"supercluster/registry"
+	"supercluster/region/record"
 )
 
 // line shows a message in one line.
@@ -435,10 +436,13 @@ func TestWatch_Nodes(t *testing.T) {
 	if _, err := stream.Header(); err != nil { // the watch stands
 		t.Fatal(err)
 	}
-	op, err := registry.PutNodeOp(&pb.Node{Name: "n2", Replica: 2, GrpcAddress: "10.0.0.2:8502"}, registry.Write{})
+	value, err := proto.Marshal(&pb.Node{Name: "n2", Replica: 2, GrpcAddress: "10.0.0.2:8502"})
 	if err != nil {
 		t.Fatal(err)
 	}
+	key := record.Key{Shard: record.ShardSystem, Kind: record.KindNode, Scope: record.ScopeRegion, Name: "n2"}
+	put := record.TxnOp{Type: record.TxnPut, Key: key, Value: value}
+	op := record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardSystem, Then: []record.TxnOp{put}}}
 	res, err := h.region.Propose(t.Context(), op)
 	if err != nil {
 		t.Fatal(err)

@@ -96,7 +96,7 @@ func TestGolden_FeedKeys(t *testing.T) {
 		plain("federation", record.FederationKey()),
 		plain("channels", record.ChannelsKey()),
 		plain("region-id", record.AppendRegionIDKey(nil, goldenRegion)),
-		{"region", record.AppendRegionKey(nil, 258), uint32(258), decoded(record.DecodeRegionKey)},
+		plain("region", record.AppendRegionKey(nil, 258)),
 		plain("link", record.AppendLinkKey(nil, 258, [16]byte{5, 15: 6})),
 		plain("import-selector", record.AppendImportSelectorKey(nil, 258)),
 		{"federated", record.AppendFederatedKey(nil, 2, 3), numbers{2, 3}, two(record.DecodeFederatedKey)},

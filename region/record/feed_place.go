@@ -45,14 +45,6 @@ func AppendRegionKey(dst []byte, alias uint32) []byte {
 	return binary.BigEndian.AppendUint32(append(dst, SpaceRegions, regionByAlias), alias)
 }
 
-// DecodeRegionKey reads the alias in the key of a region's row.
-func DecodeRegionKey(b []byte) (alias uint32, err error) {
-	if len(b) != 6 || b[0] != SpaceRegions || b[1] != regionByAlias {
-		return 0, errCorrupt("not a region key")
-	}
-	return binary.BigEndian.Uint32(b[2:]), nil
-}
-
 // AppendRegion appends the value of a region's row.
 func AppendRegion(dst []byte, r *Region) []byte {
 	return append(append(append(dst, rowFormat), r.ID[:]...), flag(r.Removed, 1))

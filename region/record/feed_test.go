@@ -94,8 +94,6 @@ func TestFeedCodecs_Rows(t *testing.T) {
 		alias, channel, sequence := u32(), u32(), u64()
 		gotA, err := record.DecodeAlias(record.AppendAlias(nil, alias))
 		equal(t, "alias", gotA, alias, err)
-		gotRK, err := record.DecodeRegionKey(record.AppendRegionKey(nil, alias))
-		equal(t, "region key", gotRK, alias, err)
 		a, c, err := record.DecodeFeedStateKey(record.AppendFeedStateKey(nil, alias, channel))
 		equal(t, "state key", [2]uint32{a, c}, [2]uint32{alias, channel}, err)
 		a, c, err = record.DecodeFederatedKey(record.AppendFederatedKey(nil, alias, channel))

@@ -122,7 +122,6 @@ func FuzzDecodeKeys(f *testing.F) {
 		_, _, _ = record.DecodeCountersKey(b)
 		_, _, _ = record.DecodeAlarmKey(b)
 		_, _, _ = record.DecodeDeletedKey(b)
-		_, _ = record.DecodeRegionKey(b)
 		_, _, _ = record.DecodeFederatedKey(b)
 		_, _, _ = record.DecodeFeedStateKey(b)
 		_, _ = record.DecodeFeedLogKey(b)

@@ -203,25 +203,6 @@ func EachFederated(r Reader, fn func(tenant, namespace uint32, s *record.Federat
 	})
 }
 
-// LocalKey returns the key of a record of this region from its feed key; false if it is in no federated namespace.
-func LocalKey(r Reader, k *record.FeedKey) (local record.Key, ok bool, err error) {
-	shard, valid := k.Kind.Shard()
-	if !valid || shard == record.ShardSystem {
-		return record.Key{}, false, nil
-	}
-	local = record.Key{Shard: shard, Kind: k.Kind, Name: k.Name}
-	if k.Regional {
-		local.Scope = record.ScopeRegion
-	}
-	err = EachFederated(r, func(tenant, namespace uint32, s *record.FederatedNamespace) error {
-		if s.Tenant == k.Tenant && s.Namespace == k.Namespace {
-			local.Tenant, local.Namespace, ok = tenant, namespace, true
-		}
-		return nil
-	})
-	return local, ok, err
-}
-
 // ChangedSince reports whether a record was written or deleted after a revision of its shard.
 func ChangedSince(r Reader, k record.Key, revision uint64) (bool, error) {
 	from := record.AppendVersionPrefix(make([]byte, 0, 128), k)

@@ -3,7 +3,6 @@ package ca
 import (
 	"crypto/x509"
 	"encoding/pem"
-	"time"
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/certs/pemtext"
@@ -19,27 +18,6 @@ func EncodeBundle(roots ...*x509.Certificate) []byte {
 		bundle = append(bundle, pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: root.Raw})...)
 	}
 	return bundle
-}
-
-// ParseBundle reads the roots of a region that a peer gave, and refuses what Trust would: a certificate of another
-// region or one that is no root. One that has expired, or is not valid yet, is refused too.
-func ParseBundle(bundle []byte, region [16]byte, now time.Time) ([]*x509.Certificate, error) {
-	if len(bundle) > maxFile {
-		return nil, fault.New(fault.TooLarge, "the bundle of region %s exceeds %d bytes", RegionText(region), maxFile)
-	}
-	roots, err := decodeBundle("the bundle of region "+RegionText(region), bundle)
-	if err != nil {
-		return nil, err
-	}
-	for _, root := range roots {
-		if _, err := checkRoot(root, region); err != nil {
-			return nil, err
-		}
-		if err := checkTime("root "+Fingerprint(root), root, now); err != nil {
-			return nil, err
-		}
-	}
-	return roots, nil
 }
 
 // decodeBundle reads certificates in PEM form; anything else between them is refused.

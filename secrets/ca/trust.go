@@ -26,7 +26,7 @@ type roots struct {
 }
 
 // SetRegion replaces the roots of a region: several while a CA is changed. What is no root of that very region is
-// refused, and then nothing changes. Time is looked at when a certificate is verified, and by ParseBundle.
+// refused, and then nothing changes. Time is looked at when a certificate is verified.
 func (t *Trust) SetRegion(id [16]byte, certs []*x509.Certificate) error {
 	if len(certs) == 0 || len(certs) > maxRoots {
 		return fault.New(fault.Invalid, "region %s must have between 1 and %d roots, not %d", RegionText(id), maxRoots, len(certs))

@@ -233,29 +233,29 @@ func TestSetRegion_Refusals(t *testing.T) {
 func TestBundle(t *testing.T) {
 	a, p := makeIdentity(t, "dc1", regionA, now)
 	next, _ := makeIdentity(t, "dc1", regionA, now)
-	b, _ := makeIdentity(t, "dc2", regionB, now)
-	roots, err := ParseBundle(EncodeBundle(a.Root, next.Root), regionA, now)
+	roots, err := decodeBundle("the bundle", EncodeBundle(a.Root, next.Root))
 	if err != nil || len(roots) != 2 || !roots[0].Equal(a.Root) || !roots[1].Equal(next.Root) {
 		t.Errorf("a bundle of two roots reads as %v, %v", roots, err)
 	}
 	tests := []struct {
 		name   string
 		bundle []byte
-		at     time.Time
 		kind   fault.Kind
 		want   string
 	}{
-		{"empty", nil, now, fault.Invalid, "contains no PEM certificate"},
-		{"huge", make([]byte, maxFile+1), now, fault.TooLarge, "exceeds 65536 bytes"},
-		{"too many", EncodeBundle(a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root), now, fault.TooLarge, "more than 8 certificates"},
-		{"a key in it", append(EncodeBundle(a.Root), get(t, p.CAKey)...), now, fault.Invalid, `contains a PEM block of type "PRIVATE KEY"; only certificates are allowed`},
-		{"of another region", EncodeBundle(a.Root, b.Root), now, fault.Invalid, "is not a valid root for region " + RegionText(regionA)},
-		{"expired", EncodeBundle(a.Root), a.Root.NotAfter.Add(time.Second), fault.Invalid, "root " + a.Fingerprint() + " expired at 2036-11-22T12:00:00Z"},
-		{"not valid yet", EncodeBundle(a.Root), now.Add(-3 * time.Hour), fault.Invalid, "is not valid before"},
+		{"empty", nil, fault.Invalid, "contains no PEM certificate"},
+		{
+			"too many", EncodeBundle(a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root, a.Root), fault.TooLarge,
+			"more than 8 certificates",
+		},
+		{
+			"a key in it", append(EncodeBundle(a.Root), get(t, p.CAKey)...), fault.Invalid,
+			`contains a PEM block of type "PRIVATE KEY"; only certificates are allowed`,
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			_, err := ParseBundle(tt.bundle, regionA, tt.at)
+			_, err := decodeBundle("the bundle", tt.bundle)
 			wantFault(t, err, tt.kind, tt.want)
 		})
 	}
@@ -397,7 +397,7 @@ func FuzzParseServerID(f *testing.F) {
 	})
 }
 
-func FuzzParseBundle(f *testing.F) {
+func FuzzDecodeBundle(f *testing.F) {
 	id, err := Init(f.TempDir(), Options{Name: "dc1", RegionID: regionA, Now: now})
 	if err != nil {
 		f.Fatal(err)
@@ -407,7 +407,7 @@ func FuzzParseBundle(f *testing.F) {
 	_, _ = rand.Read(noise)
 	f.Add(noise)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if _, err := ParseBundle(data, regionA, now); err != nil && !fault.Is(err, fault.Invalid) && !fault.Is(err, fault.TooLarge) {
+		if _, err := decodeBundle("the bundle", data); err != nil && !fault.Is(err, fault.Invalid) && !fault.Is(err, fault.TooLarge) {
 			t.Errorf("error = %v, want an invalid one", err)
 		}
 	})

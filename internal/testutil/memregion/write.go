@@ -3,6 +3,7 @@ package memregion
 import (
 	"context"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -154,4 +155,14 @@ func addEvents(c *record.Commit, events []record.Event) {
 		e.Record.CreateRevision, e.Record.ModifyRevision, e.Record.Version = c.Position.Revision, c.Position.Revision, 1
 		c.Events = append(c.Events, e)
 	}
+}
+
+// PutRegionOp returns the operation that writes a region under its local alias.
+func PutRegionOp(in *pb.Region, alias uint32) (record.Op, error) {
+	key := registry.RegionRecordKey([16]byte{})
+	key.Name = in.GetId()
+	value, err := registry.RegionValue(in)
+	put := record.TxnOp{Type: record.TxnPut, Key: key, Value: value}
+	put.Attributes.Flags = uint64(alias)
+	return record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardSystem, Then: []record.TxnOp{put}}}, err
 }
