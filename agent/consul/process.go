@@ -3,9 +3,9 @@ package consul
 import (
 	"os"
 	"strings"
+	"uuid"
 
 	"supercluster/api/consul/agents"
-	"supercluster/api/consul/wire"
 )
 
 // stoppedFile names the last process that has stopped cleanly. A copy of the directory of a running agent cannot
@@ -15,7 +15,7 @@ const stoppedFile = "stopped-run"
 // identify sets what tells this process from other agents with the same node ID.
 func (a *Agent) identify() error {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // other systems have only the directory and the address
-	a.process = agents.Process{Run: wire.NewUUID(), Boot: strings.TrimSpace(string(boot)), Directory: a.directory.Identity()}
+	a.process = agents.Process{Run: uuid.NewV4().String(), Boot: strings.TrimSpace(string(boot)), Directory: a.directory.Identity()}
 	stopped, err := a.directory.Read(stoppedFile)
 	a.stopped = string(stopped)
 	return err

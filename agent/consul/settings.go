@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"uuid"
 
 	"supercluster/agent"
 	"supercluster/agent/consul/files"
@@ -17,7 +18,6 @@ import (
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/agentapi"
 	"supercluster/api/consul/agents"
-	"supercluster/api/consul/wire"
 	"supercluster/client"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
@@ -206,7 +206,7 @@ func nodeID(configured string, dir *local.Directory) (string, error) {
 	case id != "":
 		return "", fault.New(fault.Invalid, "%s does not contain a UUID", dir.Path(nodeIDFile)).WithHint("delete it to get a new ID")
 	}
-	id := wire.NewUUID()
+	id := uuid.NewV4().String()
 	return id, dir.Write(nodeIDFile, []byte(id))
 }
 

@@ -2,9 +2,9 @@ package consul
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"net"
 	"strconv"
+	"uuid"
 
 	"supercluster/api/consul/wire"
 	"supercluster/internal/protocol/regioninfo"
@@ -19,7 +19,7 @@ func Servers(regionName string, members []regioninfo.NodeStatus) []wire.Server {
 		port, _ := strconv.Atoi(portText)
 		id := sha256.Sum256([]byte("server/" + regionName + "/" + m.Name))
 		servers[i] = wire.Server{
-			Name: m.Name, ID: fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:16]),
+			Name: m.Name, ID: uuid.UUID(id[:16]).String(),
 			Address: host, Port: port, HTTP: m.HTTPAddress(), Alive: m.Alive || m.Self, Leader: m.Leader, Voter: m.Role == roster.Voter, Self: m.Self,
 		}
 	}

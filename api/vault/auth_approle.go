@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"time"
+	"uuid"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
@@ -159,7 +160,7 @@ func (c *authCall) writeRoleParameter(m *loginMethod, name, key, older string) e
 // createSecretID is not reviewed, because the permission on its path is what lets a deployment tool hand out a
 // role whose secrets it cannot read.
 func (c *authCall) createSecretID(m *loginMethod, role *loginRole, custom bool) (response, error) {
-	r, secretID := role.AppRole, newUUID()
+	r, secretID := role.AppRole, uuid.NewV4().String()
 	s := secretIDDetails{Uses: r.Uses, TTL: r.TTL}
 	all := fields{{"metadata", &s.Metadata}, {"cidr_list", &s.Networks}, {"token_bound_cidrs", &s.TokenNetworks}, {"num_uses", &s.Uses}, {"ttl", &s.TTL}}
 	if custom {
@@ -180,7 +181,7 @@ func (c *authCall) createSecretID(m *loginMethod, role *loginRole, custom bool) 
 	case !r.Networks.includes(s.Networks) || !role.Token.Networks.includes(s.TokenNetworks):
 		return response{}, invalid("the CIDR blocks of a secret ID must be a subset of those of its role")
 	}
-	spec, accessor := logins.Spec{Name: m.path + "/" + role.name + "/secret-id", Owner: m.roleObject(role.name)}, newUUID()
+	spec, accessor := logins.Spec{Name: m.path + "/" + role.name + "/secret-id", Owner: m.roleObject(role.name)}, uuid.NewV4().String()
 	if s.TTL = min(s.TTL, m.maxTTL()); s.TTL > 0 {
 		spec.Expires = time.Now().Add(s.TTL.duration())
 	}

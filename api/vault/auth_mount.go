@@ -2,10 +2,9 @@ package vault
 
 import (
 	"cmp"
-	"crypto/rand"
-	"fmt"
 	"slices"
 	"strings"
+	"uuid"
 
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
@@ -184,19 +183,13 @@ func (c *authCall) listMethods() (response, error) {
 	return response{inline: data}, nil
 }
 
-func newUUID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // crypto/rand does not fail
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
-
 var (
 	methodPath     = lazy.Regexp(`^\w[\w.@-]*(/\w[\w.@-]*)*$`)
 	methodAccessor = lazy.Regexp(`^auth_[\w-]{1,64}$`)
 )
 
 func (c *authCall) enableMethod(path string) error {
-	m := &loginMethod{path: path, UUID: newUUID()}
+	m := &loginMethod{path: path, UUID: uuid.NewV4().String()}
 	var config params
 	var from string
 	// Vault has neither accessor nor move_from. With them, an import keeps the templates of policies valid, and follows a move.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"uuid"
 
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
@@ -89,7 +90,7 @@ func newRole(m *loginMethod, name string) *loginRole {
 	case typeKubernetes:
 		r.Kubernetes = &kubernetesRole{}
 	default:
-		r.AppRole = &appRole{UUID: newUUID(), RoleID: newUUID(), BindSecretID: true}
+		r.AppRole = &appRole{UUID: uuid.NewV4().String(), RoleID: uuid.NewV4().String(), BindSecretID: true}
 	}
 	return r
 }

@@ -2,7 +2,7 @@ package node
 
 import (
 	"crypto/sha256"
-	"fmt"
+	"uuid"
 
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/raftio"
@@ -16,7 +16,7 @@ func hostID(name string) string {
 	h := sha256.Sum256([]byte("supercluster node\x00" + name))
 	h[6] = h[6]&0x0f | 0x80 // version 8: custom
 	h[8] = h[8]&0x3f | 0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", h[0:4], h[4:6], h[6:8], h[8:10], h[10:16])
+	return uuid.UUID(h[:16]).String()
 }
 
 // members is Dragonboat's node registry. It resolves a replica to the name of its node by the roster, which has a replica before the

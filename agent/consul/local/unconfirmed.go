@@ -3,8 +3,7 @@ package local
 import (
 	"maps"
 	"slices"
-
-	"supercluster/api/consul/wire"
+	"uuid"
 )
 
 // maxUndos is how many unconfirmed versions of one registration can be undone one by one.
@@ -47,7 +46,7 @@ func (s *State) Defer(r Registration, undo func() error) error {
 			}
 			return other == r || !next.has(other)
 		})
-		id := wire.NewUUID()
+		id := uuid.NewV4().String()
 		next.Unconfirmed[id], next.Replaced[id] = r, before
 		return nil
 	})

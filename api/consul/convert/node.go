@@ -3,8 +3,8 @@ package convert
 import (
 	"cmp"
 	"crypto/sha256"
-	"fmt"
 	"strings"
+	"uuid"
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -65,7 +65,7 @@ func NodeOf(in *pb.Instance) *wire.Node {
 func NodeUUID(datacenter, name string) string {
 	sum := sha256.Sum256([]byte(datacenter + "/" + strings.ToLower(name)))
 	sum[6], sum[8] = sum[6]&0x0f|0x80, sum[8]&0x3f|0x80 // version 8 and the variant of RFC 9562
-	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
+	return uuid.UUID(sum[:16]).String()
 }
 
 // SerfCheck returns the passing serfHealth check of a node that does not report one itself.

@@ -13,11 +13,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"uuid"
 
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/kv"
-	"supercluster/api/consul/wire"
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
@@ -65,7 +65,7 @@ func Endpoints(cfg Config) []endpoint.Endpoint {
 
 func (cfg Config) fire(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
 	e := &Event{
-		ID: wire.NewUUID(), Name: r.Rest, Payload: r.Body, Version: 1,
+		ID: uuid.NewV4().String(), Name: r.Rest, Payload: r.Body, Version: 1,
 		NodeFilter: r.Query.Get("node"), ServiceFilter: r.Query.Get("service"), TagFilter: r.Query.Get("tag"),
 	}
 	if err := e.validate(); err != nil {

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
+	"uuid"
 
 	"google.golang.org/protobuf/proto"
 
@@ -115,7 +115,7 @@ func (s *state) named(m *pb.Intention) *item {
 // derivedID is the ID of an intention that has none stored.
 func derivedID(ns registry.NamespaceKey, p pair) string {
 	b := sha256.Sum256([]byte(strings.Join([]string{ns.Tenant, ns.Namespace, p.source, p.destination}, " ")))
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
+	return uuid.UUID(b[:16]).String()
 }
 
 // describe fills in an item from its records.

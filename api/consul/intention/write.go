@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"time"
+	"uuid"
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
@@ -56,7 +57,8 @@ func (t *Intentions) create(ctx context.Context, r *endpoint.Request) (endpoint.
 	if x.ID != "" {
 		return endpoint.Response{}, invalid("ID must be empty when creating a new intention")
 	}
-	if x.ID, x.CreatedAt = wire.NewUUID(), x.UpdatedAt; x.DestinationName == wildcard {
+	x.ID, x.CreatedAt = uuid.NewV4().String(), x.UpdatedAt
+	if x.DestinationName == wildcard {
 		x.ID = derivedID(ns, pairOf(&x.Intention, ns))
 	}
 	return endpoint.Response{Value: struct{ ID string }{x.ID}}, t.edit(ctx, r, ns, x.DestinationName, func(s *state) (change, error) {

@@ -2,12 +2,12 @@ package query
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+	"uuid"
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
@@ -36,9 +36,7 @@ func (q *Queries) create(ctx context.Context, r *endpoint.Request) (endpoint.Res
 	if d.ID != "" {
 		return endpoint.Response{}, failure(problem("ID must be empty when creating a new prepared query"))
 	}
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // it never fails
-	d.ID = fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+	d.ID = uuid.NewV4().String()
 	err := q.write(ctx, r, access.VerbPut, func(t *draft) error {
 		if len(t.all) >= maxQueries {
 			return endpoint.Errorf(http.StatusTooManyRequests, "The namespace has %d prepared queries, which is the limit", maxQueries)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/kv"
@@ -62,7 +63,7 @@ func (s *Sessions) create(ctx context.Context, r *endpoint.Request) (res endpoin
 	if err != nil {
 		return res, err
 	}
-	session.ID = wire.NewUUID()
+	session.ID = uuid.NewV4().String()
 	v, instances := s.cfg.Views.View(), s.cfg.Core.Instances
 	checks := session.passChecks(v, r.Namespace, 0)
 	if _, err := instances.EditOp(ctx, r.Caller, v, checks, nil); err != nil { // only to authorize it

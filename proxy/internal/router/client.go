@@ -4,12 +4,12 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
+	"uuid"
 
 	"golang.org/x/net/http/httpguts"
 
@@ -120,16 +120,12 @@ func parseAddr(text string) netip.Addr {
 	return addr.Unmap().WithZone("")
 }
 
-// newRequestID returns a random UUID.
+// newRequestID returns a random UUID. It is no secret, so it does not use the slower generator of uuid.NewV4.
 func newRequestID() string {
-	var random [16]byte
+	var random uuid.UUID
 	binary.BigEndian.PutUint64(random[:], rand.Uint64()&^0xf000|0x4000)
 	binary.BigEndian.PutUint64(random[8:], rand.Uint64()>>2|1<<63)
-	text, from := make([]byte, 0, 37), 0
-	for _, to := range [...]int{4, 6, 8, 10, 16} {
-		text, from = append(hex.AppendEncode(text, random[from:to]), '-'), to
-	}
-	return string(text[:36])
+	return random.String()
 }
 
 // describeCertificate returns the value of forwardedCert in Envoy's format.

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+	"uuid"
 
 	"supercluster/api/consul/endpoint"
-	"supercluster/api/consul/wire"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
 )
@@ -36,7 +36,7 @@ func (a *api) login(ctx context.Context, r *endpoint.Request) (res endpoint.Resp
 	if err := decode(r, &in); err != nil {
 		return res, err
 	}
-	t := &token{AccessorID: wire.NewUUID(), SecretID: wire.NewUUID(), Description: "token created via login"}
+	t := &token{AccessorID: uuid.NewV4().String(), SecretID: uuid.NewV4().String(), Description: "token created via login"}
 	if len(in.Meta) > 0 {
 		meta, _ := json.Marshal(in.Meta) // it has only strings
 		if t.Description += ": " + string(meta); len(t.Description) > maxDescription {

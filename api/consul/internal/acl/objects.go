@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"uuid"
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
@@ -147,7 +148,7 @@ func (c collection[T]) get(r *endpoint.Request, realm *logins.Realm, id string) 
 func (c collection[T]) put(ctx context.Context, r *endpoint.Request) (res endpoint.Response, err error) {
 	id := strings.ToLower(r.Rest)
 	if id == "" {
-		id = wire.NewUUID()
+		id = uuid.NewV4().String()
 	}
 	realm, err := c.change(ctx, r, func(d *logins.Draft) error {
 		object := new(T)

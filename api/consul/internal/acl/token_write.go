@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"strings"
 	"time"
+	"uuid"
 
 	"supercluster/api/consul/endpoint"
-	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/client"
@@ -112,7 +112,7 @@ func (a *api) createToken(r *endpoint.Request, d *logins.Draft, t *token) error 
 			return err
 		}
 	}
-	t.AccessorID, t.SecretID = cmp.Or(t.AccessorID, wire.NewUUID()), cmp.Or(t.SecretID, wire.NewUUID())
+	t.AccessorID, t.SecretID = cmp.Or(t.AccessorID, uuid.NewV4().String()), cmp.Or(t.SecretID, uuid.NewV4().String())
 	switch {
 	case !rbac.IsUUID(t.AccessorID) || strings.HasPrefix(t.AccessorID, reservedIDs) || strings.EqualFold(t.AccessorID, t.SecretID):
 		return invalid("Invalid Token: AccessorID must be a UUID that is not reserved and differs from the SecretID")
@@ -219,7 +219,10 @@ func (a *api) bootstrap(ctx context.Context, r *endpoint.Request) (endpoint.Resp
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	t := &token{AccessorID: wire.NewUUID(), SecretID: cmp.Or(in.BootstrapSecret, wire.NewUUID()), Description: "Bootstrap Token (Global Management)"}
+	t := &token{
+		AccessorID: uuid.NewV4().String(), SecretID: cmp.Or(in.BootstrapSecret, uuid.NewV4().String()),
+		Description: "Bootstrap Token (Global Management)",
+	}
 	t.Policies = []link{{ID: managementPolicy}}
 	realm, err := a.change(ctx, r, func(d *logins.Draft) error {
 		if done, ok := d.Get(bootstrapped); ok {
