@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"strings"
@@ -52,9 +53,11 @@ func (t jsonText) decode(data []byte, v any) error {
 	if err == nil {
 		return nil
 	}
-	var first json.RawMessage // what follows it has never counted
 	_, secret := v.(*pb.PutSecretRequest)
-	if syntaxErr := json.NewDecoder(bytes.NewReader(data)).Decode(&first); syntaxErr != nil {
+	// What follows the first value has never counted.
+	lenient := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	first, syntaxErr := lenient.ReadValue()
+	if syntaxErr != nil {
 		return notJSON(data, syntaxErr, secret)
 	}
 	if m, ok := v.(proto.Message); ok {
@@ -71,21 +74,17 @@ func (t jsonText) decode(data []byte, v any) error {
 
 // notJSON says where a text ends to be JSON. It quotes no part of a text that contains a secret.
 func notJSON(data []byte, err error, secret bool) error {
-	var wrong *json.SyntaxError
 	switch {
 	case errors.Is(err, io.EOF):
 		return err // an empty body is an empty message
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return decodeError{fault.New(fault.Invalid, "the request body is not valid JSON: unexpected end of input")}
-	case !errors.As(err, &wrong):
-		return err
 	}
-	before := data[:syntax.JSONOffset(data, wrong)]
-	line, column := 1+bytes.Count(before, []byte("\n")), len([]rune(string(before[bytes.LastIndexByte(before, '\n')+1:])))+1
+	line, column, message := syntax.JSONFailure(data, err)
 	if secret {
 		return decodeError{fault.New(fault.Invalid, "the request body is not valid JSON: line %d, column %d", line, column)}
 	}
-	flaw := syntax.Explain(syntax.LanguageJSON, data, line, column, wrong.Error())
+	flaw := syntax.Explain(syntax.LanguageJSON, data, line, column, message)
 	e := fault.New(fault.Invalid, "the request body is not valid JSON: line %d, column %d: %s", line, column, flaw.Text)
 	return decodeError{e.WithHint("%s", flaw.Hint)}
 }

@@ -25,7 +25,10 @@ func TestHTTP_NamesTheField(t *testing.T) {
 			"PUT", "/config/a", `{"config":{"format":"JSN"}}`, "config.format",
 			`"JSN" is not one of FORMAT_JSON, FORMAT_YAML, FORMAT_TOML, FORMAT_TEXT`, refusal.TypesHint,
 		},
-		{"PUT", "/config/a", "{\n \"config\": }", "", "the request body is not valid JSON: line 2, column 12: invalid character '}' looking for beginning of value", ""},
+		{
+			"PUT", "/config/a", "{\n \"config\": }", "",
+			"the request body is not valid JSON: line 2, column 12: invalid character '}' at start of value", "",
+		},
 		{"PUT", "/config/a", `{"config":`, "", "the request body is not valid JSON: unexpected end of input", ""},
 		{"POST", "/instances", `{"instance":{"port":"many"}}`, "instance.port", `"many" is not an integer`, refusal.TypesHint},
 		{"POST", "/instances", `{"instance":{"ports":{"a":1,"b":"x"}}}`, "instance.ports[b]", `"x" is not an integer`, refusal.TypesHint},

@@ -2,11 +2,9 @@ package format
 
 import (
 	"bytes"
-	"encoding/json"
-	"errors"
+	"encoding/json/jsontext"
 	"fmt"
 	"math/big"
-	"strconv"
 	"strings"
 
 	"supercluster/internal/base/syntax"
@@ -16,27 +14,24 @@ import (
 // parseJSON parses one RFC 8259 JSON value. It rejects duplicate keys and unpaired surrogates,
 // because parsers disagree about them.
 func parseJSON(b []byte) (node, error) {
-	var raw json.RawMessage
-	if err := json.Unmarshal(b, &raw); err != nil {
-		var wrong *json.SyntaxError
-		if errors.As(err, &wrong) {
-			line, column := position(b, syntax.JSONOffset(b, wrong))
-			return node{}, explained(syntax.LanguageJSON, b, line, column, wrong.Error())
-		}
-		return node{}, err
+	check := syntax.NewJSONDecoder(b)
+	_, err := check.ReadValue()
+	if err != nil {
+		line, column, message := syntax.JSONFailure(b, err)
+		return node{}, explained(syntax.LanguageJSON, b, line, column, message)
 	}
-	if offset, ok := syntax.LoneSurrogate(b); ok {
-		line, column := position(b, offset)
-		return node{}, at(line, column, "unpaired surrogate")
+	rest := bytes.TrimLeft(b[check.InputOffset():], " \t\r\n")
+	if len(rest) > 0 {
+		line, column := position(b, len(b)-len(rest))
+		return node{}, explained(syntax.LanguageJSON, b, line, column, "unexpected text after top-level value")
 	}
-	p := &jsonParser{text: b, dec: json.NewDecoder(bytes.NewReader(b))}
-	p.dec.UseNumber()
+	p := &jsonParser{text: b, dec: syntax.NewJSONDecoder(b)}
 	return p.value(0)
 }
 
 type jsonParser struct {
 	text []byte
-	dec  *json.Decoder
+	dec  *jsontext.Decoder
 }
 
 // fail returns an error at the end of the last token.
@@ -46,58 +41,53 @@ func (p *jsonParser) fail(format string, args ...any) error {
 }
 
 func (p *jsonParser) value(depth int) (node, error) {
-	token, err := p.dec.Token()
+	token, err := p.dec.ReadToken()
 	if err != nil {
 		return node{}, err
 	}
-	switch t := token.(type) {
-	case json.Delim:
+	switch kind := token.Kind(); kind {
+	case jsontext.KindBeginObject, jsontext.KindBeginArray:
 		if depth >= maxDepth {
 			return node{}, p.fail("nested more than %d levels deep", maxDepth)
 		}
-		if t == '{' {
+		if kind == jsontext.KindBeginObject {
 			return p.object(depth + 1)
 		}
 		return p.array(depth + 1)
-	case string:
-		return node{text: stringText(t)}, nil
-	case json.Number:
-		text, err := numberText(t.String())
+	case jsontext.KindString:
+		return node{text: stringText(token.String())}, nil
+	case jsontext.KindNumber:
+		text, err := numberText(token.String())
 		if err != nil {
 			return node{}, p.fail("%s", err)
 		}
 		return node{text: text}, nil
-	case bool:
-		return node{text: strconv.FormatBool(t)}, nil
-	default:
-		return node{text: "null"}, nil
+	default: // true, false or null
+		return node{text: token.String()}, nil
 	}
 }
 
 func (p *jsonParser) array(depth int) (node, error) {
 	n := node{kind: listNode}
-	for p.dec.More() {
+	for p.dec.PeekKind() != jsontext.KindEndArray {
 		item, err := p.value(depth)
 		if err != nil {
 			return node{}, err
 		}
 		n.items = append(n.items, item)
 	}
-	_, err := p.dec.Token()
+	_, err := p.dec.ReadToken()
 	return n, err
 }
 
 func (p *jsonParser) object(depth int) (node, error) {
 	var e entries
-	for p.dec.More() {
-		token, err := p.dec.Token()
+	for p.dec.PeekKind() != jsontext.KindEndObject {
+		token, err := p.dec.ReadToken()
 		if err != nil {
 			return node{}, err
 		}
-		name, ok := token.(string)
-		if !ok {
-			return node{}, p.fail("an object key must be a string")
-		}
+		name := token.String()
 		key := stringText(name)
 		if _, twice := e.seen[key]; twice {
 			return node{}, p.fail("duplicate key %s", valid.Quote(name))
@@ -108,7 +98,7 @@ func (p *jsonParser) object(depth int) (node, error) {
 		}
 		e.add(key, value)
 	}
-	_, err := p.dec.Token()
+	_, err := p.dec.ReadToken()
 	return e.node(""), err
 }
 

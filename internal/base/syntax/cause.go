@@ -26,9 +26,6 @@ const (
 // both from 1; column is 0 if unknown. It replaces the message if it finds a flaw that the message
 // hides, adds a fix to it if it knows one, and otherwise leaves it as it is.
 func Explain(language Language, text []byte, line, column int, message string) *Error {
-	if language == LanguageJSON && strings.HasPrefix(message, badEscape) {
-		message = badEscape + " in string"
-	}
 	s := newSource(language, text, line, column)
 	if e := s.flaw(); e != nil && !strings.Contains(message, "a tab character") {
 		return e

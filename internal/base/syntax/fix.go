@@ -41,16 +41,19 @@ var yamlRules = []rule{
 
 var jsonRules = []rule{
 	{after: regexp.MustCompile(`^'`), fix: "JSON strings require double quotes"},
-	{message: badEscape, fix: `write a backslash in a JSON string as \\`},
+	{message: "invalid escape sequence", fix: `write a backslash in a JSON string as \\`},
 	{message: `'\n' in string`, fix: `a quote is not closed; write a line break in a JSON string as \n`},
 	{message: `'\r' in string`, fix: `a quote is not closed; write a line break in a JSON string as \n`},
-	{message: "looking for beginning of", after: regexp.MustCompile(`^[\]}]`), previous: regexp.MustCompile(`,\s*$`), fix: "JSON does not allow a trailing comma"},
+	{
+		message: "at start of", after: regexp.MustCompile(`^[\]}]`), previous: regexp.MustCompile(`,\s*$`),
+		fix: "JSON does not allow a trailing comma",
+	},
 	{after: regexp.MustCompile(`^(True|False|None|NaN|Infinity|undefined)\b`), fix: "JSON allows only true, false, null and finite numbers"},
-	{message: "beginning of object key", after: regexp.MustCompile(`^\w`), fix: "JSON keys require double quotes"},
-	{message: "after object key:value pair", after: regexp.MustCompile(`^"`), fix: "a comma is missing before this item"},
+	{message: "at start of string", after: regexp.MustCompile(`^\w`), fix: "JSON keys require double quotes"},
+	{message: "after object value", after: regexp.MustCompile(`^"`), fix: "a comma is missing before this item"},
 	{message: "after array element", after: regexp.MustCompile(`^["{\[]`), fix: "a comma is missing before this item"},
 	{message: "after top-level value", after: regexp.MustCompile(`^[{\[]`), fix: "only one top-level JSON value is allowed: put multiple values in a list"},
-	{message: "unexpected EOF", fix: "the text is truncated, or a bracket or quote is not closed"},
+	{message: "unexpected end", fix: "the text is truncated, or a bracket or quote is not closed"},
 	{line: regexp.MustCompile(`^(---|[\w-]+:( |$))`), fix: "this looks like YAML, not JSON"},
 }
 

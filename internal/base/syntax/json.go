@@ -2,78 +2,65 @@ package syntax
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
+	"regexp"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 )
 
+// NewJSONDecoder returns a decoder for b. It allows duplicate keys, which its callers report in their own words.
+func NewJSONDecoder(b []byte) *jsontext.Decoder {
+	return jsontext.NewDecoder(bytes.NewBuffer(b), jsontext.AllowDuplicateNames(true))
+}
+
+// quotedEscape matches the messages of jsontext that quote up to 12 bytes of a string, which may be a secret.
+var quotedEscape = regexp.MustCompile(`(?s)^(invalid (?:escape sequence|surrogate pair)) .*`)
+
+// JSONFailure returns the line and the column at which a decoder rejected b, both from 1, and the reason.
+// Errors of ReadValue are more precise than those of ReadToken.
+func JSONFailure(b []byte, err error) (line, column int, message string) {
+	at, message := len(b), "unexpected end of JSON input"
+	wrong, ok := errors.AsType[*jsontext.SyntacticError](err)
+	if ok && !errors.Is(err, io.ErrUnexpectedEOF) {
+		at, message = int(wrong.ByteOffset), quotedEscape.ReplaceAllString(wrong.Err.Error(), "$1 in string")
+	}
+	return lineOf(b, at), 1 + utf8.RuneCount(b[bytes.LastIndexByte(b[:at], '\n')+1:at]), message
+}
+
 // readJSON reads one JSON text, or several in a row, into the nodes that the same YAML has.
 func readJSON(b []byte) ([]*yaml.Node, error) {
-	// Decoding checks syntax and depth; reading tokens does neither.
-	check := json.NewDecoder(bytes.NewReader(b))
+	check, r := NewJSONDecoder(b), &jsonReader{text: b, dec: NewJSONDecoder(b), line: 1}
+	var all []*yaml.Node
 	for {
-		var raw json.RawMessage
-		err := check.Decode(&raw)
+		_, err := check.ReadValue()
 		if errors.Is(err, io.EOF) {
-			break
+			return all, nil
 		}
 		if err != nil {
-			return nil, jsonError(b, err)
+			line, column, message := JSONFailure(b, err)
+			return nil, Explain(LanguageJSON, b, line, column, message)
 		}
-	}
-	if at, ok := LoneSurrogate(b); ok {
-		return nil, fail(lineOf(b, at), "unpaired UTF-16 surrogate")
-	}
-	r := &jsonReader{text: b, dec: json.NewDecoder(bytes.NewReader(b)), line: 1}
-	r.dec.UseNumber()
-	var all []*yaml.Node
-	for r.dec.More() {
 		n, err := r.value()
 		if err != nil {
-			return nil, jsonError(b, err)
+			return nil, err
 		}
 		all = append(all, &yaml.Node{Kind: yaml.DocumentNode, Line: n.Line, Content: []*yaml.Node{n}})
 	}
-	return all, nil
-}
-
-func jsonError(b []byte, err error) error {
-	var syntax *json.SyntaxError
-	if errors.As(err, &syntax) {
-		at := JSONOffset(b, syntax)
-		column := 1 + utf8.RuneCount(b[bytes.LastIndexByte(b[:at], '\n')+1:at])
-		return Explain(LanguageJSON, b, lineOf(b, at), column, syntax.Error())
-	}
-	return Explain(LanguageJSON, b, lineOf(b, len(b)), len(b)+1, err.Error())
-}
-
-// badEscape starts the message of encoding/json for an invalid escape sequence. The rest quotes up to 12 bytes of the text.
-const badEscape = "invalid escape sequence"
-
-// JSONOffset returns the offset of the character at which encoding/json rejected b. The error has the end of what it rejected.
-func JSONOffset(b []byte, err *json.SyntaxError) int {
-	read := b[:min(max(int(err.Offset), 0), len(b))]
-	if strings.HasPrefix(err.Error(), badEscape) {
-		return bytes.LastIndexByte(read, '\\') + 1
-	}
-	_, size := utf8.DecodeLastRune(read)
-	return len(read) - size
 }
 
 // jsonReader walks a text that was checked, and counts its lines.
 type jsonReader struct {
 	text     []byte
-	dec      *json.Decoder
+	dec      *jsontext.Decoder
 	at, line int
 }
 
 func (r *jsonReader) value() (*yaml.Node, error) {
-	token, err := r.dec.Token()
+	token, err := r.dec.ReadToken()
 	if err != nil {
 		return nil, err
 	}
@@ -81,35 +68,40 @@ func (r *jsonReader) value() (*yaml.Node, error) {
 	r.line += bytes.Count(r.text[r.at:end], []byte("\n"))
 	r.at = end
 	n := &yaml.Node{Kind: yaml.ScalarNode, Line: r.line}
-	switch t := token.(type) {
-	case json.Delim:
+	switch token.Kind() {
+	case jsontext.KindBeginArray:
 		n.Kind, n.Tag = yaml.SequenceNode, "!!seq"
-		if t == '{' {
-			n.Kind, n.Tag = yaml.MappingNode, "!!map"
+		return n, r.content(n, jsontext.KindEndArray)
+	case jsontext.KindBeginObject:
+		n.Kind, n.Tag = yaml.MappingNode, "!!map"
+		return n, r.content(n, jsontext.KindEndObject)
+	case jsontext.KindString:
+		n.Tag, n.Style, n.Value = "!!str", yaml.DoubleQuotedStyle, token.String()
+	case jsontext.KindNumber:
+		n.Value = token.String()
+		if n.Value == "-0" {
+			n.Value = "0"
 		}
-		for r.dec.More() {
-			item, err := r.value()
-			if err != nil {
-				return nil, err
-			}
-			n.Content = append(n.Content, item)
-		}
-		_, err := r.dec.Token()
-		return n, err
-	case string:
-		n.Tag, n.Style, n.Value = "!!str", yaml.DoubleQuotedStyle, t
-		return n, nil
-	case json.Number:
-		if t == "-0" {
-			t = "0"
-		}
-		n.Tag, n.Value = numberTag(t.String()), t.String()
-	case bool:
-		n.Tag, n.Value = "!!bool", strconv.FormatBool(t)
+		n.Tag = numberTag(n.Value)
+	case jsontext.KindTrue, jsontext.KindFalse:
+		n.Tag, n.Value = "!!bool", token.String()
 	default:
 		n.Tag, n.Value = "!!null", "null"
 	}
 	return n, nil
+}
+
+// content reads the rest of a list or a map into n.
+func (r *jsonReader) content(n *yaml.Node, end jsontext.Kind) error {
+	for r.dec.PeekKind() != end {
+		item, err := r.value()
+		if err != nil {
+			return err
+		}
+		n.Content = append(n.Content, item)
+	}
+	_, err := r.dec.ReadToken()
+	return err
 }
 
 // numberTag is the tag that YAML resolves for a number of JSON: what no 64 bits hold is a float.
@@ -120,42 +112,4 @@ func numberTag(text string) string {
 		return "!!float"
 	}
 	return "!!int"
-}
-
-// LoneSurrogate finds a \u escape that is half of a pair. The text is valid JSON, so a backslash stands only in
-// strings and always has something behind it.
-func LoneSurrogate(b []byte) (int, bool) {
-	for i := 0; i < len(b); i++ {
-		if b[i] != '\\' {
-			continue
-		}
-		if b[i+1] != 'u' {
-			i++
-			continue
-		}
-		switch high := escaped(b[i:]); {
-		case high >= 0xDC00 && high < 0xE000:
-			return i, true
-		case high >= 0xD800 && high < 0xDC00:
-			if low := escaped(b[i+6:]); low < 0xDC00 || low >= 0xE000 {
-				return i, true
-			}
-			i += 11
-		default:
-			i += 5
-		}
-	}
-	return 0, false
-}
-
-// escaped reads the number of a \uXXXX that b begins with; 0 if it does not.
-func escaped(b []byte) uint64 {
-	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
-		return 0
-	}
-	n, err := strconv.ParseUint(string(b[2:6]), 16, 16)
-	if err != nil {
-		return 0
-	}
-	return n
 }

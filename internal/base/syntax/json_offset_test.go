@@ -1,20 +1,20 @@
 package syntax
 
 import (
-	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
 )
 
-func TestJSONOffset(t *testing.T) {
+func TestJSONFailure(t *testing.T) {
 	for before, rest := range map[string]string{
-		`{"a":`: "\u00a01}", `{`: `“a”: 1}`, `["C:\`: `dir"]`, `["D:\`: `users"]`, `[1,`: `]`, `["é", `: "\xff]",
+		`{"a":`: "\u00a01}", `{`: `“a”: 1}`, `["C:`: `\dir"]`, `["D:`: `\users"]`, `[1,`: `]`, `["é", `: "\xff]", `["a`: `\ud800"]`, `[1`: "",
 	} {
 		text := []byte(before + rest)
-		wrong, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(any)))
-		if !ok || JSONOffset(text, wrong) != len(before) {
-			t.Errorf("%q: the error %v is not at byte %d", text, wrong, len(before))
+		_, err := NewJSONDecoder(text).ReadValue()
+		line, column, message := JSONFailure(text, err)
+		if line != 1 || column != 1+len([]rune(before)) {
+			t.Errorf("%q: got line %d, column %d: %s", text, line, column, message)
 		}
 	}
 }

@@ -80,8 +80,8 @@ func TestDocuments(t *testing.T) {
 
 		{utf16Of(binary.LittleEndian, "a: 1"), "f:1: the text is UTF-16: save it as UTF-8"},
 		{"a: 1\nb: \xfc\n", "f:2: the text is not valid UTF-8: save it as UTF-8"},
-		{"{\"a\": 1,\n\"b\": \"\\ud83d\"}", "f:2: unpaired UTF-16 surrogate"},
-		{"{\n\"a\": 1\n\"b\": 2}", "f:3: invalid character '\"' after object key:value pair"},
+		{"{\"a\": 1,\n\"b\": \"\\ud83d\"}", "f:2: invalid surrogate pair in string"},
+		{"{\n\"a\": 1\n\"b\": 2}", "f:3: invalid character '\"' after object value (expecting ',' or '}')"},
 		{"{\"a\": 1,\n\"a\": 2}", "f:2: a is specified twice"},
 		{"b:\n  a: 1\n  a: 2\n", "f:3: a is specified twice"},
 		{"b: {<<: 1}", "f:1: only maps can be merged"},
