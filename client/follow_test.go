@@ -164,7 +164,7 @@ func TestTokenFile(t *testing.T) {
 			t.Errorf("%q: error %v", text, err)
 		}
 	}
-	for _, text := range []string{"secret\n", ""} {
+	for _, text := range []string{"secret\n", "", "\ufeffsecret", "\xff\xfes\x00e\x00c\x00r\x00e\x00t\x00\r\x00\n\x00"} {
 		writeFile(t, path, text)
 		equal(t, must(source())(t), "secret")
 	}

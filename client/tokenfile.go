@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/textfile"
 	"supercluster/internal/security/redact"
 )
 
@@ -40,6 +41,6 @@ func readToken(path string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, 2*maxToken))
-	return strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")), err
+	data, err := io.ReadAll(io.LimitReader(f, 4*maxToken))
+	return strings.TrimSpace(string(textfile.Decode(data))), err
 }

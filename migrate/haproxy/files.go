@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/textfile"
 	"supercluster/migrate/conversion"
 )
 
@@ -53,10 +54,7 @@ func readText(path string, room *int) (string, error) {
 		return "", fmt.Errorf("the files exceed the limit of %s", fault.Size(maxInput))
 	}
 	*room -= len(data)
-	text := strings.TrimPrefix(string(data), "\xef\xbb\xbf")
-	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
-		return "", errors.New("the file is encoded in UTF-16; save it as UTF-8")
-	}
+	text := string(textfile.Decode(data))
 	if !strings.Contains(text, "\n") {
 		text = strings.ReplaceAll(text, "\r", "\n")
 	}

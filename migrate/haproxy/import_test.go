@@ -151,7 +151,7 @@ func TestImport_SyntaxErrorsNameTheLine(t *testing.T) {
 		web + ".if 1":                          ":6: .if has no .endif",
 		web + "\nbackend web":                  ":7: the backend",
 		"\nhttp":                               ":2: \"http\" is neither",
-		"\xff\xfeg\x00":                        ": the file is encoded in UTF-16",
+		"\xff\xfeg\x00":                        ":1: \"g\" is neither",
 		"# empty\n":                            ":1: the configuration has no directives",
 	} {
 		if _, err := importText(t, config); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "haproxy.cfg"+want) {

@@ -76,7 +76,8 @@ func (l *loader) file(into *node, file string, from conversion.Position, depth i
 		case err != nil:
 			return err, nil
 		case strings.Contains(text, "\x00"):
-			return nil, conversion.Invalid(conversion.Position{File: file, Line: 1}, "the file is binary or in UTF-16").WithHint("save it as UTF-8")
+			return nil, conversion.Invalid(conversion.Position{File: file, Line: 1},
+				"the file is binary, or UTF-16 without a byte-order mark").WithHint("save it as UTF-8")
 		}
 		if statements, err = parse(file, text); err != nil {
 			if len(l.open) == 0 {

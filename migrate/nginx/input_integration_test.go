@@ -34,7 +34,7 @@ func TestImport_RejectsBadInputWithFileAndLine(t *testing.T) {
 		"cycle":              {files{"nginx.conf": "include a.conf;", "a.conf": "\ninclude ./*.conf;"}, "a.conf:2:", "include cycle"},
 		"doubling includes":  {doubling, ".conf:1:", "more than 100000 directives"},
 		"nesting":            {main(strings.Repeat("location / {", 1000)), "nginx.conf:1:", "levels deep"},
-		"UTF-16":             {main("\xff\xfes\x00e\x00"), "nginx.conf:1:", "UTF-16"},
+		"UTF-16":             {main("s\x00e\x00"), "nginx.conf:1:", "UTF-16"},
 		"empty":              {main("# nothing\n"), "nginx.conf:1:", "no directives"},
 		"absent":             {files{}, "cannot read ", "nginx.conf: no such file"},
 		"too large":          {main(strings.Repeat("#", maxBytes+1)), "nginx.conf:1:", "16 MiB"},

@@ -12,6 +12,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lazy"
+	"supercluster/internal/base/textfile"
 	"supercluster/migrate/conversion"
 )
 
@@ -112,7 +113,7 @@ func (s *source) read(file string) (string, error) {
 	if s.bytes += len(data); s.bytes > maxBytes {
 		return "", errTooLarge
 	}
-	return strings.TrimPrefix(string(data), "\ufeff"), nil
+	return string(textfile.Decode(data)), nil
 }
 
 // data returns the text of a file that a directive names, such as a CA certificate.

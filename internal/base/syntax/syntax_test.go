@@ -78,7 +78,9 @@ func TestDocuments(t *testing.T) {
 		{"", ""},
 		{"# nothing\n", ""},
 
-		{utf16Of(binary.LittleEndian, "a: 1"), "f:1: the text is UTF-16: save it as UTF-8"},
+		{"a\x00:\x00", "f:1: the file is binary, compressed, UTF-32, or UTF-16 without a byte-order mark: save it as UTF-8"},
+		{utf16Of(binary.LittleEndian, Mark+"a: 1\nb: 2") + "\n", "f:2: the text is not valid UTF-8: save it as UTF-8"},
+		{Mark + "a: 1\nb: \xfc\n", "f:2: the text is not valid UTF-8: save it as UTF-8"},
 		{"a: 1\nb: \xfc\n", "f:2: the text is not valid UTF-8: save it as UTF-8"},
 		{"{\"a\": 1,\n\"b\": \"\\ud83d\"}", "f:2: invalid surrogate pair in string"},
 		{"{\n\"a\": 1\n\"b\": 2}", "f:3: invalid character '\"' after object value (expecting ',' or '}')"},

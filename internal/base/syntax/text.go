@@ -4,10 +4,10 @@ package syntax
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"supercluster/internal/base/textfile"
 )
 
 // Error is what is wrong with a text, and on which line, from 1.
@@ -39,47 +39,19 @@ const Mark = "\ufeff"
 
 // IsUTF16 reports whether a text is UTF-16, with a byte-order mark or, when it begins with ASCII, without.
 func IsUTF16(b []byte) bool {
-	return marked16(b) || len(b) >= 2 && (b[0] == 0) != (b[1] == 0)
+	return bytes.HasPrefix(b, []byte{0xff, 0xfe}) || bytes.HasPrefix(b, []byte{0xfe, 0xff}) || len(b) >= 2 && (b[0] == 0) != (b[1] == 0)
 }
 
-func marked16(b []byte) bool {
-	return bytes.HasPrefix(b, []byte{0xff, 0xfe}) || bytes.HasPrefix(b, []byte{0xfe, 0xff})
-}
-
-// Text gives what a file holds as UTF-8 without a byte-order mark.
-func Text(b []byte) ([]byte, error) {
-	switch {
-	case bytes.HasPrefix(b, []byte("\x1f\x8b")), bytes.HasPrefix(b, []byte("PK\x03\x04")):
-		return nil, fail(1, "the file is compressed or is an office document: it must be plain text")
-	case bytes.HasPrefix(b, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(b, []byte("\x00\x00\xfe\xff")):
-		return nil, fail(1, "the text is UTF-32: save it as UTF-8")
-	case marked16(b) && len(b)%2 == 0:
-		b = utf8Of(b)
-	case IsUTF16(b):
-		return nil, fail(1, "the text is UTF-16: save it as UTF-8")
+// Text returns the contents of a file as UTF-8 without a byte-order mark. It fails if they are not text.
+func Text(file []byte) ([]byte, error) {
+	text := textfile.Decode(file)
+	if at := bytes.IndexByte(text, 0); at >= 0 {
+		return nil, fail(lineOf(text, at), "the file is binary, compressed, UTF-32, or UTF-16 without a byte-order mark: save it as UTF-8")
 	}
-	b = bytes.TrimPrefix(b, []byte(Mark))
-	for at := 0; at < len(b); {
-		r, n := utf8.DecodeRune(b[at:])
-		if r == utf8.RuneError && n == 1 {
-			return nil, fail(lineOf(b, at), "the text is not valid UTF-8: save it as UTF-8")
-		}
-		at += n
+	if !utf8.Valid(text) || !utf8.Valid(file) && len(file)%2 == 1 { // the latter is UTF-16 that ends in half a character
+		return nil, fail(lineOf(text, bytes.IndexRune(text, utf8.RuneError)), "the text is not valid UTF-8: save it as UTF-8")
 	}
-	return b, nil
-}
-
-// utf8Of converts UTF-16 that begins with a byte-order mark.
-func utf8Of(b []byte) []byte {
-	var order binary.ByteOrder = binary.BigEndian
-	if b[0] == 0xff {
-		order = binary.LittleEndian
-	}
-	units := make([]uint16, 0, len(b)/2)
-	for at := 2; at < len(b); at += 2 {
-		units = append(units, order.Uint16(b[at:]))
-	}
-	return []byte(string(utf16.Decode(units)))
+	return text, nil
 }
 
 // lineOf gives the line, from 1, of an offset.

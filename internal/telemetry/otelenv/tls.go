@@ -1,13 +1,13 @@
 package otelenv
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"io/fs"
 
 	"supercluster/internal/base/inputfile"
+	"supercluster/internal/base/textfile"
 )
 
 // tls returns the TLS configuration from the files that can be used, and whether all of them can.
@@ -69,5 +69,5 @@ func readPEM(path string) ([]byte, error) {
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, errors.New("cannot read the file: " + failed.Err.Error())
 	}
-	return bytes.TrimPrefix(text, []byte("\uFEFF")), err
+	return textfile.Decode(text), err
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/inputfile"
+	"supercluster/internal/base/textfile"
 	"supercluster/internal/mesh/xdsconn"
 )
 
@@ -21,6 +22,6 @@ func (s *Source) token() (string, error) {
 		return t.Value, nil
 	default:
 		text, err := inputfile.Read(t.File)
-		return strings.Trim(string(text), "\ufeff \t\r\n"), err
+		return strings.TrimSpace(string(textfile.Decode(text))), err
 	}
 }
