@@ -7,8 +7,7 @@
 // exception with its reason. It reads source files, and types from the build cache, and is used by nobody: run it with
 // `go test ./internal/dev/lint`.
 //
-// importable.txt lists the packages that other modules can import, and modules-*.txt the modules
-// that the binary and the client link.
+// modules-*.txt list the modules that the binary and the client link.
 //
 // Lines that are newer than release 0.4.0 are also checked for their length, and for statements in the header of an if.
 package lint
