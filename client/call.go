@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/global/failover"
 )
 
 // unreachableRounds is how many times each server is tried when none accepts a connection.

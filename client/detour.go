@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/global/failover"
+	"supercluster/federation/failover"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 )
 
 // probeInterval is how often a client checks its own region while it uses another, and a server that

@@ -16,8 +16,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	apistatus "supercluster/api/status"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 )
 
 // delayedServer answers every call after a delay, with a verdict.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/global/failover"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 )
 
 var regionName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)

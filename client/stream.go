@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 )
 
 // leaderCheckInterval is how often an idle watch checks that its server has a leader, and

@@ -9,9 +9,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
+	"supercluster/federation/guests"
 	"supercluster/federation/peering"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/guests"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/removal"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/removal"
 	"supercluster/region/record"
 )
 

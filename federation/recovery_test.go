@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"supercluster/federation/link"
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/outdated"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/outdated"
 	"supercluster/federation/peering"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/outdated"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"

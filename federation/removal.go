@@ -15,9 +15,9 @@ import (
 	"supercluster/federation/internal/outage"
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
+	"supercluster/federation/removal"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/removal"
 	"supercluster/region/state"
 )
 

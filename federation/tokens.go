@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"supercluster/federation/peering"
+	"supercluster/federation/revocations"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/revocations"
 	"supercluster/registry/rbac"
 )
 

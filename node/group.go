@@ -7,8 +7,8 @@ import (
 
 	"supercluster/api/server"
 	"supercluster/federation"
+	"supercluster/federation/group"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/node/internal/group"
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/region/roster"

@@ -10,9 +10,9 @@ import (
 	"supercluster/api/server"
 	"supercluster/api/sweep"
 	"supercluster/audit"
+	"supercluster/federation/group"
 	"supercluster/health"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/node/internal/group"
 	"supercluster/region/noderpc"
 	"supercluster/secrets/handover"
 )

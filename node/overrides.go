@@ -1,6 +1,6 @@
 package node
 
-import "supercluster/internal/global/overrides"
+import "supercluster/federation/overrides"
 
 // newOverrides removes expired overrides while this node is the leader.
 func newOverrides(e env) feature {

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"supercluster/federation/outdated"
 	"supercluster/internal/config"
-	"supercluster/internal/global/outdated"
 	"supercluster/region"
 	"supercluster/region/record"
 )

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/federation/group"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/node/internal/group"
 	"supercluster/region"
 	"supercluster/region/roster"
 )

@@ -3,7 +3,7 @@ package node
 import (
 	"supercluster/audit"
 	"supercluster/federation"
-	"supercluster/node/internal/retirement"
+	"supercluster/federation/retirement"
 	"supercluster/registry/rbac"
 )
 

@@ -3,9 +3,9 @@ package node
 import (
 	"supercluster/api/server"
 	"supercluster/federation"
+	"supercluster/federation/group"
+	"supercluster/federation/sharedaccess"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/node/internal/group"
-	"supercluster/node/internal/sharedaccess"
 	"supercluster/region/noderpc"
 	"supercluster/secrets/replica"
 )

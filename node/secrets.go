@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"supercluster/api/server"
+	"supercluster/federation/transfer"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/transfer"
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/registry"

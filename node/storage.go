@@ -10,13 +10,13 @@ import (
 	"supercluster/api/server"
 	"supercluster/internal/base/election"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/timeline"
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/live"
 	"supercluster/registry/rbac"
+	"supercluster/registry/timeline"
 )
 
 // newStorage creates the replicated store, the view, and the timeline, through which the view follows the store.

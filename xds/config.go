@@ -8,8 +8,8 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
 
-	"supercluster/internal/global/guests"
-	"supercluster/internal/global/outdated"
+	"supercluster/federation/guests"
+	"supercluster/federation/outdated"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

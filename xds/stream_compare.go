@@ -3,7 +3,7 @@ package xds
 import (
 	"slices"
 
-	"supercluster/internal/global/outdated"
+	"supercluster/federation/outdated"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"

@@ -11,9 +11,9 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 	"supercluster/xds/ir"

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/global/guests"
-	"supercluster/internal/global/outdated"
+	"supercluster/federation/guests"
+	"supercluster/federation/outdated"
 	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"

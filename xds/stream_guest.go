@@ -8,7 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/global/guests"
+	"supercluster/federation/guests"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/workload"

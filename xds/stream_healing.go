@@ -8,8 +8,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/xds/naming"
 	"supercluster/xds/resources"

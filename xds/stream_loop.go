@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
 
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/stack"
-	"supercluster/internal/global/outdated"
 	"supercluster/registry/access"
 	"supercluster/xds/resources"
 )

@@ -7,8 +7,8 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

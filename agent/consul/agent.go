@@ -39,7 +39,7 @@ import (
 	"supercluster/api/consul/agents"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/global/failover"
+	"supercluster/federation/failover"
 	"supercluster/registry"
 )
 

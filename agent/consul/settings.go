@@ -19,11 +19,11 @@ import (
 	"supercluster/api/consul/agentapi"
 	"supercluster/api/consul/agents"
 	"supercluster/client"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/lazy"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/global/failover"
 )
 
 const (

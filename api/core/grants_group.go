@@ -6,7 +6,7 @@ import (
 	"supercluster/region/record"
 )
 
-// SharedAccess keeps shared tokens, roles and bindings in a group. Package node/internal/sharedaccess implements it.
+// SharedAccess keeps shared tokens, roles and bindings in a group. Package federation/sharedaccess implements it.
 type SharedAccess interface {
 	// Prepare can add to a transaction. It returns nil unless the group must confirm the transaction after this region has committed it.
 	Prepare(ctx context.Context, txn *record.Txn) (confirm func(context.Context) error, err error)

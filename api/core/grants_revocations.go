@@ -8,8 +8,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/revocations"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/security/revocations"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"

@@ -7,9 +7,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/failover"
 	"supercluster/federation/progress"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

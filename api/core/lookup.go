@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/overrides"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/global/overrides"
+	"supercluster/federation/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

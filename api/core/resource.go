@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/overrides"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

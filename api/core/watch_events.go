@@ -10,8 +10,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/overrides"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

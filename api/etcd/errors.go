@@ -9,8 +9,8 @@ import (
 
 	"supercluster/api/keyspace"
 	"supercluster/api/status"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 )
 
 // exact is the cause of a fault that clients must receive as one of etcd's own errors.

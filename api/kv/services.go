@@ -8,8 +8,8 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/keyspace"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

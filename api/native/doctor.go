@@ -10,10 +10,10 @@ import (
 	"supercluster/api/diagnosis"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
+	"supercluster/federation/readiness"
+	"supercluster/federation/readiness/readinessapi"
 	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/readiness"
-	"supercluster/internal/global/readiness/readinessapi"
 	"supercluster/registry/access"
 )
 

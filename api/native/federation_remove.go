@@ -10,8 +10,8 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/removal"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/removal"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )

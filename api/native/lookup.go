@@ -6,9 +6,9 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
-	"supercluster/internal/global/timeline/timelineapi"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
+	"supercluster/registry/timeline/timelineapi"
 )
 
 // Lookup shows the plan that xDS and DNS follow too.

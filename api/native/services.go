@@ -12,7 +12,7 @@ import (
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
-	"supercluster/internal/global/drain/drainapi"
+	"supercluster/federation/drain/drainapi"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )

@@ -13,7 +13,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/internal/visitor"
-	"supercluster/internal/global/failover"
+	"supercluster/federation/failover"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"supercluster/api/authn"
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/outdated"
 	"supercluster/registry/access"
 )
 

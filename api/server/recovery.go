@@ -8,9 +8,9 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )

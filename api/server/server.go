@@ -40,12 +40,12 @@ import (
 	"supercluster/dns"
 	"supercluster/federation"
 	"supercluster/federation/adoption"
+	drains "supercluster/federation/drain"
 	"supercluster/internal/base/fault"
-	drains "supercluster/internal/global/drain"
-	"supercluster/internal/global/timeline"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
+	"supercluster/registry/timeline"
 	sealing "supercluster/secrets/envelope" // a codec has the name here
 )
 

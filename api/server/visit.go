@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"supercluster/api/consul/endpoint"
-	"supercluster/internal/global/failover"
+	"supercluster/federation/failover"
 	"supercluster/registry"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client/flags"
-	"supercluster/internal/global/overrides"
+	"supercluster/federation/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/format"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/api/core"
-	"supercluster/internal/global/overrides"
+	"supercluster/federation/overrides"
 	"supercluster/region/record"
 )
 

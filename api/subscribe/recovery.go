@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/global/outdated"
+	"supercluster/federation/outdated"
 )
 
 // healingMark distinguishes the epochs that a healing region issues from those of the data that it has lost.

@@ -10,8 +10,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/overrides"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/overrides"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )

@@ -17,7 +17,7 @@ import (
 	"supercluster/registry/valid"
 )
 
-// Access changes the home of shared tokens, roles and bindings. Package node/internal/sharedaccess
+// Access changes the home of shared tokens, roles and bindings. Package federation/sharedaccess
 // implements it. Its methods fail as Busy while they wait for other regions.
 type Access interface {
 	// Pending lists the tenants in which this region can adopt something from another one.

@@ -18,7 +18,7 @@ import (
 // of groups, so it never replaces one.
 const RetirementHold = 1
 
-// Data moves the regional data of a retiring region. Package node/internal/retirement implements it.
+// Data moves the regional data of a retiring region. Package federation/retirement implements it.
 type Data interface {
 	// Moves reports whether a record of a namespace moves.
 	Moves(*record.Record) bool

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/security/revocations"
+	"supercluster/federation/revocations"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/rbac"

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/revocations"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/revocations"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/rbac"

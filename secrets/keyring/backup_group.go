@@ -12,7 +12,7 @@ import (
 	"supercluster/region/record"
 )
 
-// IsGroupRoots reports whether a record has the root keys of a group, which package node/internal/group writes.
+// IsGroupRoots reports whether a record has the root keys of a group, which package federation/group writes.
 func IsGroupRoots(k record.Key) bool {
 	return k == record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "root-keys"}
 }

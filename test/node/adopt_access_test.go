@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/security/revocations"
+	"supercluster/federation/revocations"
 	"supercluster/region/record"
 )
 

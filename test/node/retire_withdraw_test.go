@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"supercluster/federation/adoption"
-	"supercluster/internal/global/transfer"
+	"supercluster/federation/transfer"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/rpc"
-	"supercluster/internal/global/failover"
+	"supercluster/federation/failover"
 )
 
 // Prefix is the start of every path of the API.

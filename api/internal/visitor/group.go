@@ -9,7 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
-	"supercluster/internal/global/failover"
+	"supercluster/federation/failover"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

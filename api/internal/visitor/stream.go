@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/global/failover"
+	"supercluster/federation/failover"
 )
 
 // Wrap returns a handler whose stream checks the request and sends the verdict. v can be nil.

@@ -6,8 +6,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/failover"
 	"supercluster/internal/protocol/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/syntax"
 	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
-	"supercluster/internal/global/failover"
 )
 
 // contexts is the context file.

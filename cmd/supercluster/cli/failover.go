@@ -17,9 +17,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/global/failover"
 )
 
 // regionsOf returns the region names in a list of servers, by address.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/global/spill"
+	"supercluster/federation/spill"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"

@@ -12,8 +12,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/rpc"
+	"supercluster/federation/spill"
 	"supercluster/internal/base/election"
-	"supercluster/internal/global/spill"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/state"

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
+	"supercluster/federation/outdated"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"supercluster/federation/local"
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

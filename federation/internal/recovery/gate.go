@@ -16,10 +16,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
+	"supercluster/federation/outdated"
 	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

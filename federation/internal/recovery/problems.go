@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/global/outdated"
+	"supercluster/federation/outdated"
 	"supercluster/region/state"
 )
 

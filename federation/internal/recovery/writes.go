@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 )
 

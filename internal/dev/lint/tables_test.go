@@ -41,10 +41,10 @@ func rpcs(t *testing.T) []string {
 // servicesFiles list the services of the native API with their authorization rows.
 var servicesFiles = []string{
 	"api/native/services.go", "api/native/federation.go", "api/native/consumers.go", "api/kv/rows.go", "api/discovery/service.go",
-	"internal/global/timeline/timelineapi/service.go", "api/internal/batches/service.go",
+	"registry/timeline/timelineapi/service.go", "api/internal/batches/service.go",
 	"api/internal/applyset/service.go",
-	"internal/global/drain/drainapi/service.go", "api/internal/move/service.go",
-	"internal/global/overrides/overrideapi/service.go", "internal/global/readiness/readinessapi/service.go",
+	"federation/drain/drainapi/service.go", "api/internal/move/service.go",
+	"federation/overrides/overrideapi/service.go", "federation/readiness/readinessapi/service.go",
 }
 
 // Every RPC has exactly one authorization row, and every row belongs to an RPC. The test reads the

@@ -27,7 +27,7 @@ const (
 		federation/feed federation/internal/move federation/link/protocol federation/liveness federation/local federation/placement
 		health/check limits/rule region/backup region/record region/roster region/state secrets/envelope internal/base/chunks
 		internal/base/fault internal/base/syntax internal/config internal/security/dialguard internal/certs/pemtext
-		internal/global/spill internal/telemetry/otelenv waf/engine xds/envoyconf xds/httpfilters xds/ir xds/resources registry
+		federation/spill internal/telemetry/otelenv waf/engine xds/envoyconf xds/httpfilters xds/ir xds/resources registry
 		registry/access registry/canary registry/format registry/plan registry/policy registry/rbac registry/secretspec
 		registry/valid `
 	// racedElsewhere have their own parts under the race detector, or do not run under it.

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/resources"

@@ -11,7 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/global/drain"
+	"supercluster/federation/drain"
 )
 
 func regionDrainsCommand(a *cli.App) *cobra.Command {

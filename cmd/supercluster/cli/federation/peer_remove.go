@@ -9,8 +9,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/federation/removal"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/removal"
 )
 
 func peerRemoveCommand(a *cli.App) *cobra.Command {

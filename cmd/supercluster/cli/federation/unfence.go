@@ -10,8 +10,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/outdated"
 )
 
 func regionUnfenceCommand(a *cli.App) *cobra.Command {

@@ -20,11 +20,11 @@ import (
 	"supercluster/agent/consul/upstream"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
-	"supercluster/internal/global/failover"
 	"supercluster/internal/telemetry"
 )
 

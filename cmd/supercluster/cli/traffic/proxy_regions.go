@@ -10,8 +10,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/federation/failover"
 	"supercluster/internal/base/errtext"
-	"supercluster/internal/global/failover"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
