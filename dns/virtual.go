@@ -3,8 +3,8 @@ package dns
 import (
 	"net/netip"
 
-	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
+	"supercluster/xds/addressing"
 )
 
 // wordVirtual takes the place of `service` in the name of a virtual address. It is not reserved, so

@@ -6,7 +6,7 @@ import (
 
 	"supercluster/api/secrets"
 	"supercluster/internal/protocol/devmode"
-	"supercluster/node/internal/readdress"
+	"supercluster/xds/readdress"
 )
 
 // newFeatures returns the features of a node in the order in which they start. They stop in the reverse order.

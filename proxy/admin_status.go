@@ -14,7 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"supercluster/internal/routing"
+	"supercluster/xds/routing"
 )
 
 // localStatus restricts the page to this machine, because it reveals more than the metrics, for which the port may be open.

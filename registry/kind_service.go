@@ -9,11 +9,11 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/vip"
 	"supercluster/region/record"
 	"supercluster/registry/compat"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
+	"supercluster/xds/vip"
 )
 
 // PutServiceOp writes the definition of a service. expect 0 does not check the revision.

@@ -7,10 +7,10 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/tree"
-	"supercluster/internal/mesh/vip"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
+	"supercluster/xds/vip"
 )
 
 // View is an immutable picture of the registry at a position. Its maps share what did not change with the view

@@ -12,8 +12,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/vip"
 	"supercluster/region/record"
+	"supercluster/xds/vip"
 )
 
 // RegionView is a region that the view knows: this one, or a peer. Nothing of it ever changes.

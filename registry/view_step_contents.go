@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/internal/base/tree"
-	"supercluster/internal/mesh/vip"
+	"supercluster/xds/vip"
 )
 
 // contentsStep is the copy of a namespace that a step writes to.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
+	"supercluster/xds/addressing"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/internal/outbound"
 	"supercluster/xds/ir"

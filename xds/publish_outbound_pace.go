@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"supercluster/internal/mesh/addressing"
+	"supercluster/xds/addressing"
 	"supercluster/xds/internal/outbound"
 )
 

@@ -14,10 +14,10 @@ import (
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/registry/workload"
+	"supercluster/xds/addressing"
 )
 
 const intentionsPath = "/v1/connect/intentions"

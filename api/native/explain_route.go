@@ -12,11 +12,11 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/routing/explain"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing/explain"
 	"supercluster/xds/wording"
 )
 

@@ -11,7 +11,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/certs/certstatus"
-	"supercluster/internal/mesh/addressing"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/compat"
@@ -20,6 +19,7 @@ import (
 	"supercluster/registry/plan"
 	"supercluster/registry/policy"
 	"supercluster/registry/rbac"
+	"supercluster/xds/addressing"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"supercluster/internal/routing"
 	"supercluster/migrate/conversion"
+	"supercluster/xds/routing"
 )
 
 // reserved are the printable characters whose escapes the gateway does not decode before it matches a path.

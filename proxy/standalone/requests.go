@@ -11,10 +11,10 @@ import (
 
 	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing"
 	"supercluster/xds/urlpath"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/registry/policy/pattern"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing"
 )
 
 // Samples are guesses. One counts only if the matcher of the proxy confirms it.

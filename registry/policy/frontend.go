@@ -6,8 +6,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/vip"
 	"supercluster/registry/valid"
+	"supercluster/xds/vip"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"supercluster/internal/routing"
+	"supercluster/xds/routing"
 )
 
 // acceptedDifference reports whether the engines may differ in one value of their observations.

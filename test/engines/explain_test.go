@@ -11,12 +11,12 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing/explain"
 	"supercluster/internal/testutil/scale"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
+	"supercluster/xds/routing/explain"
 )
 
 // Both engines select the route, forward the path, and redirect or reject as `explain route` says, on listeners with

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/mesh/redirect"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/netns"
+	"supercluster/xds/redirect"
 )
 
 // newRulesRig returns a host on which plain servers replace the sidecar, and a second host. No rules are installed.

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/naming"
+	"supercluster/xds/routing"
 )
 
 // AuthCluster is the cluster of `supercluster auth`. It is always that of the proxy's own tenant: a program of a tenant that a gateway serves

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
+	"supercluster/xds/addressing"
 	"supercluster/xds/internal/callmatch"
 	"supercluster/xds/naming"
 )

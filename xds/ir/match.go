@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/registry/policy/pattern"
+	"supercluster/xds/routing"
 )
 
 // matches reports whether a route matches a request. It compiles the other conditions only if the path matches.

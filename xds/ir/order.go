@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
+	"supercluster/xds/routing"
 	"supercluster/xds/urlpath"
 	"supercluster/xds/wording"
 )

@@ -5,7 +5,7 @@ import (
 	"regexp/syntax"
 	"strings"
 
-	"supercluster/internal/routing"
+	"supercluster/xds/routing"
 )
 
 // The search for example requests tries at most this many routes of a host in total. Only

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/routing"
 	"supercluster/registry"
+	"supercluster/xds/routing"
 )
 
 func TestEscapedForms(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
+	"supercluster/xds/routing"
 	"supercluster/xds/urlpath"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
+	"supercluster/xds/routing"
 )
 
 // Request is a request as a client sends it.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"supercluster/internal/routing"
 	"supercluster/registry/policy"
+	"supercluster/xds/routing"
 )
 
 // Replacement returns the text that replaces the prefix of a route, so that one slash joins it to the

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/xds/merging"
+	"supercluster/xds/routing"
 	"supercluster/xds/urlpath"
 )
 

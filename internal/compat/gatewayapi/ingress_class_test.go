@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing/explain"
 	"supercluster/internal/testutil/testca"
 	"supercluster/registry"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing/explain"
 )
 
 // withParameters returns a cluster whose IngressClass has a ConfigMap with some entries.

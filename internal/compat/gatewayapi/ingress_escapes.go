@@ -8,9 +8,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/lazy"
-	"supercluster/internal/routing"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/nginx"
+	"supercluster/xds/routing"
 )
 
 // finalNewline can follow what precedes `$` in an expression of NGINX.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/registry/valid"
+	"supercluster/xds/routing"
 )
 
 // The annotations that apply to all paths of a host. rewrite-target can imply the first.

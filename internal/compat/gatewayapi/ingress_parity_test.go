@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/routing"
+	"supercluster/xds/routing"
 )
 
 func TestIngress_AsInIngressNginx(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing/explain"
 	"supercluster/registry"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing/explain"
 )
 
 // annotated returns an Ingress. Annotations are NAME=VALUE without their prefix. The name decides the age.

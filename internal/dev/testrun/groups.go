@@ -6,7 +6,7 @@ const (
 	store   = "region/ node/ internal/protocol/regioninfo/ internal/tasks/ "
 	regions = store + "federation/ registry/ internal/global/ "
 	traffic = "cmd/ node/ xds/ proxy/ auth/ limits/ waf/ registry/ api/gen/ " +
-		"internal/routing/ internal/mesh/ internal/certs/ internal/security/ "
+		"xds/routing/ internal/mesh/ internal/certs/ internal/security/ "
 	apis = "cmd/ api/ node/ region/ registry/ secrets/ health/ dns/ agent/ " +
 		"internal/compat/ internal/security/ internal/protocol/batch/ "
 	cluster = `cmd/ client/.*\.go$ kubernetes/ deploy/ test/kubernetes/ docs/kubernetes/ ` +

@@ -17,9 +17,9 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"supercluster/internal/compat/gatewayapi"
-	"supercluster/internal/mesh/redirect"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/inject"
+	"supercluster/xds/redirect"
 )
 
 // ControllerLabel names the controller on the objects that it creates for a gateway. They are not part of the mesh.

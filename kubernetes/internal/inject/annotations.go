@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/redirect"
 	"supercluster/registry/valid"
+	"supercluster/xds/redirect"
 )
 
 const (

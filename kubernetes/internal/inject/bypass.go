@@ -8,7 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"supercluster/internal/mesh/redirect"
+	"supercluster/xds/redirect"
 )
 
 const excludeInboundFlag = "--exclude-inbound-port="

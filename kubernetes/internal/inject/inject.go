@@ -12,7 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"supercluster/internal/mesh/redirect"
+	"supercluster/xds/redirect"
 )
 
 // The names of what the injector adds or refers to.

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/proxystatus"
+	"supercluster/xds/proxystatus"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/textfile"
-	"supercluster/internal/mesh/xdsconn"
+	"supercluster/xds/xdsconn"
 )
 
 func (s *Source) dialer() xdsconn.Dialer {

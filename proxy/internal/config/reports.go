@@ -17,8 +17,8 @@ import (
 
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/mesh/xdsconn"
 	"supercluster/xds/resources"
+	"supercluster/xds/xdsconn"
 )
 
 // statsPerMessage keeps the messages of a large report below the server's size limit.

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/xdsconn"
 	"supercluster/xds/resources"
+	"supercluster/xds/xdsconn"
 )
 
 type (

@@ -13,11 +13,11 @@ import (
 	"sync/atomic"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/stats"
 	"supercluster/registry/intention"
 	"supercluster/registry/policy"
+	"supercluster/xds/routing"
 	"supercluster/xds/sidecar"
 )
 

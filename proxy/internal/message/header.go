@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/routing"
+	"supercluster/xds/routing"
 )
 
 // The limits of a block of headers or trailers, which are those of Envoy.

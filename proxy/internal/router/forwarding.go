@@ -14,13 +14,13 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/forward"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/upstream"
 	"supercluster/proxy/internal/variables"
 	"supercluster/registry/policy"
+	"supercluster/xds/routing"
 )
 
 // forwarding is the action that sends requests to a cluster.

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/stats"
 	"supercluster/xds/cidr"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing"
 )
 
 // handler serves the requests of one version of a listener.

@@ -14,12 +14,12 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/stats"
 	"supercluster/xds/ondemand"
 	"supercluster/xds/resources"
+	"supercluster/xds/routing"
 )
 
 // The names under which the servers describe a route.

@@ -9,7 +9,6 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/forward"
 	"supercluster/proxy/internal/inbound"
@@ -18,6 +17,7 @@ import (
 	"supercluster/proxy/internal/upstream"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
+	"supercluster/xds/routing"
 )
 
 // The values of resources.FailureHeader. Only with the first is it certain that the application has not received the request.

@@ -10,7 +10,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
-	"supercluster/internal/routing"
+	"supercluster/xds/routing"
 )
 
 // The keys of the conditions on the connection.

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/message"
 	"supercluster/registry/policy/template"
+	"supercluster/xds/routing"
 )
 
 // describeApplication is describeClient for a sidecar's own application. That may pass on the headers of a request that it serves.

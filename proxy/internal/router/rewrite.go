@@ -11,10 +11,10 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/variables"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing"
 )
 
 // rewrite changes the path and the query of a request or a redirect.

@@ -3,9 +3,9 @@ package router
 import (
 	"strings"
 
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/message"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing"
 )
 
 // separateHosts has the separate_hosts of a listener, with wildcards by what follows the `*`.

@@ -14,9 +14,9 @@ import (
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/stats"
 	"supercluster/proxy/internal/upstream"
+	"supercluster/xds/routing"
 )
 
 // Table has the virtual hosts of a proxy.

@@ -17,9 +17,9 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/routing"
 	"supercluster/proxy/internal/message"
 	syntax "supercluster/registry/policy/template"
+	"supercluster/xds/routing"
 )
 
 // Template is a compiled template, or nil for an empty one.

@@ -15,8 +15,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/registry/policy/pattern"
+	"supercluster/xds/routing"
 	"supercluster/xds/urlpath"
 	"supercluster/xds/wording"
 )

@@ -15,7 +15,7 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	networkv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/matching/common_inputs/network/v3"
 
-	"supercluster/internal/mesh/addressing"
+	"supercluster/xds/addressing"
 )
 
 // assembly joins parts to a listener. Its buffers are reused, since they are as large as the listener.

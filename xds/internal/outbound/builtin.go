@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/mesh/addressing"
+	"supercluster/xds/addressing"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/resources"
 )

@@ -17,11 +17,11 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/mesh/addressing"
-	"supercluster/internal/mesh/vip"
+	"supercluster/xds/addressing"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
+	"supercluster/xds/vip"
 )
 
 // These filter chains always exist. No cluster has such a name.

@@ -3,8 +3,8 @@ package outbound
 import (
 	"sync"
 
-	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
+	"supercluster/xds/addressing"
 	"supercluster/xds/ir"
 	"supercluster/xds/naming"
 )

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
+	"supercluster/xds/addressing"
 	"supercluster/xds/ir"
 )
 

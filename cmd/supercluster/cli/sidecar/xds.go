@@ -13,8 +13,8 @@ import (
 	"supercluster/cmd/supercluster/cli/traffic"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/mesh/xdsrelay"
 	"supercluster/registry/valid"
+	"supercluster/xds/xdsrelay"
 )
 
 // relay holds the flags of agent xds.

@@ -10,7 +10,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/mesh/proxystatus"
+	"supercluster/xds/proxystatus"
 )
 
 func proxyDrainCommand(a *cli.App) *cobra.Command {

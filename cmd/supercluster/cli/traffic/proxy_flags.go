@@ -12,11 +12,11 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/mesh/xdsrelay"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
+	"supercluster/xds/xdsrelay"
 )
 
 // bootstrapFlags are the flags that `proxy bootstrap` and `proxy run` share.

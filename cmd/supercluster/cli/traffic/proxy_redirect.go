@@ -5,8 +5,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/redirect"
-	"supercluster/internal/mesh/redirect/netfilter"
+	"supercluster/xds/redirect"
+	"supercluster/xds/redirect/netfilter"
 )
 
 // redirectFlags holds the flags of `proxy redirect`.

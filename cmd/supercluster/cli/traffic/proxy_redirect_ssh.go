@@ -9,7 +9,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/redirect"
+	"supercluster/xds/redirect"
 )
 
 // checkSSH keeps an operator from being locked out. It examines the port of the current session, and also port 22,

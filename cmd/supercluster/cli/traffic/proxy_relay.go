@@ -10,11 +10,11 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/proxystatus"
-	"supercluster/internal/mesh/xdsconn"
-	"supercluster/internal/mesh/xdsrelay"
 	"supercluster/registry"
+	"supercluster/xds/proxystatus"
 	"supercluster/xds/resources"
+	"supercluster/xds/xdsconn"
+	"supercluster/xds/xdsrelay"
 )
 
 // writeForRelay writes the bootstrap of a client of `agent xds`. It asks no server, so it needs no credential.

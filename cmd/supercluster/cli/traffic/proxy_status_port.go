@@ -15,9 +15,9 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/mesh/proxystatus"
 	"supercluster/proxy"
 	"supercluster/xds/ir"
+	"supercluster/xds/proxystatus"
 	"supercluster/xds/resources"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/mdlayher/netlink"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/redirect"
+	"supercluster/xds/redirect"
 )
 
 // socketBuffer holds the largest transaction, and the kernel's responses to it.

@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
-	"supercluster/internal/mesh/vip"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/vip"
 )
 
 const (

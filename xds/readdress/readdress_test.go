@@ -10,12 +10,12 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/mesh/addressing"
 	"supercluster/internal/testutil/testnode"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/addressing"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

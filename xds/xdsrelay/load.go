@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"supercluster/internal/mesh/xdsconn"
+	"supercluster/xds/xdsconn"
 )
 
 // StreamLoadStats passes the load reports of one client to a server of the own region, since another region would count the load

@@ -4,7 +4,7 @@ package netfilter
 
 import (
 	"supercluster/internal/base/fault"
-	"supercluster/internal/mesh/redirect"
+	"supercluster/xds/redirect"
 )
 
 // Script requires Linux.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/nftables"
 
-	"supercluster/internal/mesh/redirect"
+	"supercluster/xds/redirect"
 )
 
 // natPriority precedes the usual -100, so that a port that Docker publishes does not bypass the sidecar.

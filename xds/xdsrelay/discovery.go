@@ -20,8 +20,8 @@ import (
 
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/mesh/xdsconn"
 	"supercluster/xds/resources"
+	"supercluster/xds/xdsconn"
 )
 
 type (

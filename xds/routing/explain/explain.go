@@ -14,10 +14,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/routing"
 	"supercluster/registry"
 	"supercluster/registry/valid"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing"
 )
 
 // Scope is the configuration that applies to a request.

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/mesh/vip"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/vip"
 )
 
 // The first three of these services prefer the same address, and so do the last three.

@@ -24,8 +24,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
-	"supercluster/internal/mesh/xdsconn"
 	"supercluster/registry"
+	"supercluster/xds/xdsconn"
 )
 
 // The limits of the listener. Those of a request and of its wait equal the servers' defaults.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/mesh/addressing"
 	"supercluster/internal/tasks/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/addressing"
 )
 
 const retryInterval = 2 * time.Second

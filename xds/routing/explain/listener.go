@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/routing"
 	"supercluster/registry/policy"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
+	"supercluster/xds/routing"
 )
 
 const forwardedProto = "x-forwarded-proto"

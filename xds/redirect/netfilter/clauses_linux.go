@@ -10,7 +10,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"supercluster/internal/mesh/redirect"
+	"supercluster/xds/redirect"
 )
 
 const (

@@ -28,10 +28,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"supercluster/internal/mesh/xdsconn"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/registry"
 	"supercluster/xds/resources"
+	"supercluster/xds/xdsconn"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
