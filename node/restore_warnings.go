@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/compat/vaultengines"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/config"
 	"supercluster/region/backup"
 	"supercluster/region/record"

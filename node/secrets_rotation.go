@@ -5,11 +5,11 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/server"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/audit"
 	"supercluster/health"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/secrets/replica"
 	"supercluster/secrets/rotation"

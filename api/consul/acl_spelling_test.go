@@ -13,9 +13,9 @@ import (
 
 	"supercluster/api/consul/agents"
 	"supercluster/api/consul/catalog"
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"supercluster/api/authn"
+	"supercluster/api/consul/crossdc"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/internal/crossdc"
 	"supercluster/api/server"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"

@@ -6,7 +6,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/vaultengines"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

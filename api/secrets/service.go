@@ -6,8 +6,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -13,7 +13,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
-	"supercluster/api/etcdauth"
+	"supercluster/api/etcd/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/keyaudit"
 	"supercluster/api/mesh"

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"supercluster/api/consul"
+	"supercluster/api/consul/crossdc"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
-	"supercluster/api/internal/crossdc"
 	"supercluster/api/keyspace"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/rbac"

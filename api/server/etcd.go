@@ -15,8 +15,8 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/etcd"
+	"supercluster/api/etcd/etcdauth"
 	"supercluster/api/etcd/snapshotfile"
-	"supercluster/api/etcdauth"
 	"supercluster/api/portshare"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"

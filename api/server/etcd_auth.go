@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"supercluster/api/core"
-	"supercluster/api/etcdauth"
+	"supercluster/api/etcd/etcdauth"
 	"supercluster/api/internal/inventory"
 	"supercluster/internal/base/election"
 	"supercluster/registry"

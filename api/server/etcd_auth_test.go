@@ -27,7 +27,7 @@ import (
 	"supercluster/api/authn"
 	"supercluster/api/core"
 	"supercluster/api/etcd"
-	"supercluster/api/etcdauth"
+	"supercluster/api/etcd/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
 	"supercluster/registry/access"

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/authn"
+	"supercluster/api/consul/crossdc"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/internal/crossdc"
 	"supercluster/api/status"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"

@@ -12,8 +12,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/sso"
 	"supercluster/api/vault"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry/access"
 )
 

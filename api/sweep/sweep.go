@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"supercluster/api/core"
-	"supercluster/api/etcdauth"
+	"supercluster/api/etcd/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/lifecycle"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"supercluster/api/internal/logins"
-	"supercluster/internal/compat/vaultpolicy"
+	"supercluster/api/vault/vaultpolicy"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"

@@ -13,8 +13,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/api/status"
+	"supercluster/api/vault/vaultpolicy"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultpolicy"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )

@@ -11,9 +11,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
+	"supercluster/api/vault/vaultengines"
+	"supercluster/api/vault/vaultpolicy"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
-	"supercluster/internal/compat/vaultpolicy"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"supercluster/api/status"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/vaultengines"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/registry/access"
 )
 

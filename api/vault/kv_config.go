@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
 )

@@ -7,7 +7,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/internal/logins"
 	"supercluster/api/rpc"
-	"supercluster/internal/compat/vaultengines"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/registry/access"
 )
 

@@ -3,8 +3,8 @@ package vault
 import (
 	"strings"
 
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry/access"
 )
 

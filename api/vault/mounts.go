@@ -9,8 +9,8 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/internal/logins"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry"
 )
 

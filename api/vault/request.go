@@ -16,9 +16,9 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/status"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

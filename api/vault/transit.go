@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 )
 
 const (

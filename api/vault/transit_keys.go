@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
-	"supercluster/internal/compat/vaultengines"
+	"supercluster/api/vault/vaultengines"
 )
 
 var transitPaths = []enginePath{

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 )
 
 // backupKeyTypes has the supported types by the numbers that a backup has for them.

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/live"

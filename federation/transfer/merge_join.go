@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/vaultengines"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
 )

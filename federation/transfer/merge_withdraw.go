@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/api/vault/vaultengines"
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/rbac"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/federation/adoption"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/rbac"

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/rbac"

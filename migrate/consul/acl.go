@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 )
 

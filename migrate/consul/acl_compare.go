@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/compat/consulacl"
+	"supercluster/api/consul/consulacl"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/compat/consulacl"
+	"supercluster/api/consul/consulacl"
 )
 
 // A rule can restrict what another policy of the same token allows. This file keeps the tokens from gaining access

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/consulacl"
 )
 
 // staleHolder is an imported token or role whose rules differ from Consul's.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/hcl"
 
-	"supercluster/internal/compat/consulacl"
-	"supercluster/internal/compat/hcltree"
+	"supercluster/api/consul/consulacl"
+	"supercluster/internal/base/hcltree"
 )
 
 // This file decides as Consul does. It shares no logic with package consulacl, whose results are compared with it.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 // maxInput limits the size of all files together.

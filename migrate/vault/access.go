@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/compat/vaultpolicy"
+	"supercluster/api/vault/vaultpolicy"
 	"supercluster/registry/access"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/hcl"
 	"github.com/hashicorp/hcl/hcl/ast"
 
+	"supercluster/api/vault/vaultpolicy"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultpolicy"
 )
 
 // The capabilities of Vault's policies.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/vault/vaultpolicy"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/vaultpolicy"
 )
 
 const (

@@ -107,7 +107,7 @@ const (
 
 	KindFrontend Kind = 56 // name = the frontend's name
 
-	// KindVaultEngine is the state of the secrets engines of the Vault API. Names are in package internal/compat/vaultengines.
+	// KindVaultEngine is the state of the secrets engines of the Vault API. Names are in package api/vault/vaultengines.
 	KindVaultEngine Kind = 57
 )
 

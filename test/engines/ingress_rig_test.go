@@ -19,10 +19,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
+	"supercluster/migrate/kubernetes/gatewayapi"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"

@@ -22,8 +22,8 @@ import (
 
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/hcltree"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/compat/hcltree"
 )
 
 const (

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/consul/agentapi"
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
@@ -26,7 +27,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"

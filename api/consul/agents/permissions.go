@@ -3,9 +3,9 @@ package agents
 import (
 	"context"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"

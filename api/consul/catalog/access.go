@@ -3,11 +3,11 @@ package catalog
 import (
 	"weak"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"

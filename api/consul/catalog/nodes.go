@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
 )

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

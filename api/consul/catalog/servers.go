@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry/consulname"
 )

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strconv"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"
 )

@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strconv"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
 	"supercluster/api/rpc"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/secrets/meshca"

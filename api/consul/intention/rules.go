@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"slices"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

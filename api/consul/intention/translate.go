@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
 	"supercluster/registry/policy"

@@ -22,10 +22,10 @@ import (
 	"strings"
 
 	"supercluster/api/consul/catalog"
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
 	"supercluster/api/rpc"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
@@ -17,7 +18,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"

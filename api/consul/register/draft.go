@@ -6,12 +6,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/consul/catalog"
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"

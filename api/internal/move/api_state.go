@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"supercluster/api/core"
-	"supercluster/api/etcdauth"
+	"supercluster/api/etcd/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
-	"supercluster/internal/compat/vaultengines"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

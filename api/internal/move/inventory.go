@@ -3,9 +3,9 @@ package move
 import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/vault/vaultengines"
 	"supercluster/federation/adoption"
 	"supercluster/federation/readiness"
-	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

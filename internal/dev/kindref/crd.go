@@ -11,9 +11,9 @@ import (
 	"go.yaml.in/yaml/v4"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"supercluster/internal/compat/kubekinds"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/kubekinds"
 )
 
 // The definitions check the structure of a spec, and the addresses and paths of access rules. The webhook of the controller

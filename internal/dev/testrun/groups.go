@@ -11,7 +11,7 @@ const (
 		"internal/compat/ internal/security/ internal/protocol/batch/ "
 	cluster = `cmd/ client/.*\.go$ kubernetes/ deploy/ test/kubernetes/ docs/kubernetes/ ` +
 		"tools/kubernetes.sh tools/cluster.sh tools/proxies.sh internal/compat/kube internal/config/ "
-	gateway = cluster + traffic + "internal/compat/gatewayapi/ conformance/gateway-api/ tools/gateway-api.sh "
+	gateway = cluster + traffic + "migrate/kubernetes/gatewayapi/ conformance/gateway-api/ tools/gateway-api.sh "
 	product = regions + traffic + apis + `audit/ webhook/ migrate/ client/ internal/ ui/.*\.go$ `
 	// everyPart has the paths that concern all parts.
 	everyPart = "go.mod go.sum Makefile tools/lean.mk tools/test.sh tools/install.sh tools/released.sh " +

@@ -10,8 +10,8 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/kubeport"
 	"supercluster/kubernetes/internal/inject"
+	"supercluster/registry/kubeport"
 )
 
 // EndpointsKey is the metadata key that names the Service of an instance that comes from an EndpointSlice.

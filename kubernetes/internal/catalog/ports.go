@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/kubeport"
 	"supercluster/kubernetes/internal/inject"
+	"supercluster/registry/kubeport"
 )
 
 // maxPorts is the limit of a service definition.

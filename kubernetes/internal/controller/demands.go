@@ -12,9 +12,9 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/gateways"
+	"supercluster/migrate/kubernetes/gatewayapi"
 	"supercluster/registry/valid"
 )
 

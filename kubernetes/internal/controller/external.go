@@ -11,8 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/catalog"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 // The controller resolves the names of ExternalName Services itself. The proxies of both engines then receive only addresses that

@@ -11,9 +11,9 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/gateways"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 // newGateways returns the controller of gateways, and connects it to the passes of namespaces.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/gateways"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 const (

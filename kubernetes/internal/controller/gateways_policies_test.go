@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/gatewayapi"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 // policyState is what a policySource returns.

@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/admit"
+	"supercluster/migrate/kubernetes/gatewayapi"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 )

@@ -20,9 +20,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/kubekinds"
 	"supercluster/kubernetes/internal/owned"
 	"supercluster/region/record"
+	"supercluster/registry/kubekinds"
 	"supercluster/registry/valid"
 )
 

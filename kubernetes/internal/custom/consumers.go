@@ -12,10 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/kubekinds"
 	"supercluster/kubernetes/internal/owned"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/kubekinds"
 	"supercluster/registry/valid"
 )
 

@@ -19,11 +19,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"supercluster/internal/base/retry"
-	"supercluster/internal/compat/gatewayapi"
-	"supercluster/internal/compat/kubekinds"
 	"supercluster/kubernetes/internal/owned"
+	"supercluster/migrate/kubernetes/gatewayapi"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/kubekinds"
 )
 
 const (

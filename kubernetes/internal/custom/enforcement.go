@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/owned"
+	"supercluster/migrate/kubernetes/gatewayapi"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -26,11 +26,11 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/kubekinds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/kubernetes/internal/owned"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/kubekinds"
 )
 
 func TestMain(m *testing.M) {

@@ -7,9 +7,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/kubekinds"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/kubekinds"
 )
 
 const forWeb = "subjects: [{kubernetes: {account: web}}]}"

@@ -19,12 +19,12 @@ import (
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/gatewayapi"
-	"supercluster/internal/compat/kubekinds"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/owned"
+	"supercluster/migrate/kubernetes/gatewayapi"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/kubekinds"
 	"supercluster/registry/valid"
 )
 

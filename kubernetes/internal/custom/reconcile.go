@@ -12,8 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/owned"
+	"supercluster/migrate/kubernetes/gatewayapi"
 	"supercluster/region/record"
 )
 

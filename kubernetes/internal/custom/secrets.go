@@ -15,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/kubekinds"
 	"supercluster/kubernetes/internal/owned"
+	"supercluster/registry/kubekinds"
 	"supercluster/registry/valid"
 )
 

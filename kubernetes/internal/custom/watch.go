@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"supercluster/internal/base/retry"
-	"supercluster/internal/compat/kubekinds"
+	"supercluster/registry/kubekinds"
 )
 
 var definitions = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}

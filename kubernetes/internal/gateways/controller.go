@@ -12,9 +12,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"supercluster/internal/base/retry"
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/inject"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 // Name is the controllerName of the GatewayClasses, and the controller of the IngressClasses, that are served.

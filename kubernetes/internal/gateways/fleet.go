@@ -16,9 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/inject"
+	"supercluster/migrate/kubernetes/gatewayapi"
 	"supercluster/xds/redirect"
 )
 

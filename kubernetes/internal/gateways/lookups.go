@@ -12,7 +12,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/gatewayapi"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 // EndpointsKind is the kind of a reference to all EndpointSlices of the Service with that name.

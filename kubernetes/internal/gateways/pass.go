@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/owned"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"supercluster/internal/compat/gatewayapi"
 	"supercluster/kubernetes/internal/catalog"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 // grace is how long a programmed gateway stays so despite a transient cause.

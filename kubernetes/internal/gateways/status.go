@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/compat/gatewayapi"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 // The limits of the API's fields.

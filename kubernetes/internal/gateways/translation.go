@@ -13,7 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/gatewayapi"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 // rejectionRetry is how long an unchanged document counts as rejected.

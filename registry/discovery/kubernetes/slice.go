@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/kubeport"
 	"supercluster/registry/discovery"
+	"supercluster/registry/kubeport"
 )
 
 const (

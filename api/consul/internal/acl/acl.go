@@ -19,13 +19,13 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
 	"supercluster/api/internal/logins"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )

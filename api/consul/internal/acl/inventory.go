@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/inventory"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/consul/consulacl"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/lazy"
-	"supercluster/internal/compat/consulacl"
 )
 
 // maxLinks limits the policies, roles and identities of a token or a role, which bounds the work to compile it.

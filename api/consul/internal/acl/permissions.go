@@ -4,9 +4,9 @@ import (
 	"context"
 	"strings"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/internal/logins"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/registry/access"
 )
 

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"sync"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/lazy"
-	"supercluster/internal/compat/consulacl"
 )
 
 // The IDs of the built-in policies.

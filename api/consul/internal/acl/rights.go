@@ -6,11 +6,11 @@ import (
 	"strings"
 	"sync"
 
+	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -5,7 +5,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/gatewayapi"
+	"supercluster/migrate/kubernetes/gatewayapi"
 )
 
 const ingressHelp = `Report for each Ingress whether it would work unchanged with the Kubernetes controller, differ from ingress-nginx or be

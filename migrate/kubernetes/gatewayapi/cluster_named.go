@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/compat/kubeport"
+	"supercluster/registry/kubeport"
 	registrypolicy "supercluster/registry/policy"
 	"supercluster/registry/valid"
 )

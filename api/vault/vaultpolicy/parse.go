@@ -23,7 +23,7 @@ import (
 	jsontoken "github.com/hashicorp/hcl/json/token"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/compat/hcltree"
+	"supercluster/internal/base/hcltree"
 )
 
 // Limits of one policy.

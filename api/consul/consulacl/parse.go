@@ -18,8 +18,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/hcltree"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/compat/hcltree"
 )
 
 // MaxRules limits the text of a policy, in bytes.
