@@ -16,7 +16,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 const (

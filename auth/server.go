@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth/oidc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/oidc"
 	"supercluster/registry"
 )
 

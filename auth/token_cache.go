@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"supercluster/internal/security/oidc"
+	"supercluster/auth/oidc"
 )
 
 // tokenCacheBytes bounds the estimated memory of the verified tokens.

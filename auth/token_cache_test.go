@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"supercluster/internal/security/oidc"
+	"supercluster/auth/oidc"
 )
 
 func TestTokenCache_IsBounded(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/security/oidc"
+	"supercluster/auth/oidc"
 	"supercluster/registry/policy"
 )
 

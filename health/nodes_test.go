@@ -9,8 +9,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/internal/testutil/bubble"
+	"supercluster/region/regioninfo"
 )
 
 // takeOverWithin is the longest time from the death of a node until others probe its checks.

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"supercluster/health"
-	"supercluster/internal/certs/acme"
 	"supercluster/internal/tasks/leading"
 	"supercluster/registry"
+	"supercluster/secrets/acme"
 	"supercluster/secrets/envelope"
 )
 

@@ -10,7 +10,7 @@ import (
 	"supercluster/api/server"
 	"supercluster/federation"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region/noderpc"
 	"supercluster/secrets/keyring"
 )

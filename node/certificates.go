@@ -15,10 +15,10 @@ import (
 	"supercluster/api/server"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/certs/certstatus"
-	"supercluster/internal/certs/tlsfiles"
 	"supercluster/registry"
+	"supercluster/registry/certstatus"
 	"supercluster/secrets/meshca"
+	"supercluster/secrets/tlsfiles"
 )
 
 // newTLSFiles reloads the certificate of this node, and reports when it and the region's CAs expire.

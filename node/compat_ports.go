@@ -9,8 +9,8 @@ import (
 	"supercluster/api/server"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/config"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/config"
+	"supercluster/node/devmode"
 )
 
 // The indexes of compatAPIs.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
-	"supercluster/internal/config"
+	"supercluster/node/config"
+	"supercluster/secrets/tlsfiles"
 )
 
 func TestCompatPorts_DevAddress(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"supercluster/dns"
-	"supercluster/internal/certs/tlsfiles"
-	"supercluster/internal/config"
+	"supercluster/node/config"
+	"supercluster/secrets/tlsfiles"
 )
 
 // LoadConfig returns the complete configuration of a node. It reads a file, unless the name is empty, then the environment, and

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/config"
+	"supercluster/node/devmode"
 )
 
 // DevOptions are the settings of NewDev.

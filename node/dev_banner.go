@@ -6,8 +6,8 @@ import (
 	"io"
 	"time"
 
-	"supercluster/internal/config"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/config"
+	"supercluster/node/devmode"
 )
 
 // printReady prints the addresses of a region. next, if not empty, replaces the suggested commands.

@@ -11,7 +11,7 @@ import (
 
 	"supercluster/dns"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region"
 	"supercluster/secrets/ca"
 )

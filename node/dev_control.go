@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/devmode"
 )
 
 // Dev controls on the admin listener: POST /dev/cut?a=dc1&b=dc2, /dev/heal (one pair or all), /dev/kill-region?a=dc2,

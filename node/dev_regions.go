@@ -17,8 +17,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/config"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/config"
+	"supercluster/node/devmode"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

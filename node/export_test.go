@@ -4,8 +4,8 @@ package node
 
 import (
 	"supercluster/federation"
-	"supercluster/internal/config"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/config"
+	"supercluster/node/devmode"
 )
 
 // MayAdopt returns the check of adoptions that a running node would have with another configuration.

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"supercluster/api/secrets"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/devmode"
 	"supercluster/xds/readdress"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"supercluster/api/authn"
 	"supercluster/federation"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/registry/access"
 )
 

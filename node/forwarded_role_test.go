@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"supercluster/federation"
-	"supercluster/internal/certs/tlsfiles"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/registry/access"
+	"supercluster/secrets/tlsfiles"
 )
 
 // A server without certificates takes everybody on its own machine for an operator. Peers that reach it from other machines only read,

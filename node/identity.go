@@ -11,10 +11,10 @@ import (
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/certs/tlsfiles"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region"
 	"supercluster/secrets/ca"
+	"supercluster/secrets/tlsfiles"
 )
 
 // loadTLS reads the files of tls.*; nil when none is named.

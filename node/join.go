@@ -7,7 +7,7 @@ import (
 
 	"supercluster/internal/base/election"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region"
 	"supercluster/region/roster"
 )

@@ -14,7 +14,7 @@ import (
 	"supercluster/api/server"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // listeners are the TCP ports of a process, opened before anything runs, so that one in use is found at once.

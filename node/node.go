@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // Options are the settings of Run that are not part of the configuration. All are optional.

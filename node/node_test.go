@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/config"
 	"supercluster/internal/testutil/procs"
+	"supercluster/node/config"
 )
 
 func singleNode(t *testing.T, flags map[string][]string) config.Server {

@@ -13,11 +13,11 @@ import (
 
 	"supercluster/federation/link/shaper"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/certs/tlsfiles"
-	"supercluster/internal/config"
-	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/telemetry"
+	"supercluster/node/config"
+	"supercluster/node/devmode"
 	"supercluster/secrets/ca"
+	"supercluster/secrets/tlsfiles"
 )
 
 // start is how a process was started.

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // serving serves on a free port, and gives its address and what ends it.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/federation/outdated"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region"
 	"supercluster/region/record"
 )

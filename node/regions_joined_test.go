@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"supercluster/federation"
-	"supercluster/internal/config"
 	"supercluster/internal/testutil/testdev"
 	"supercluster/node"
+	"supercluster/node/config"
 )
 
 func TestRegions_StartJoined(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/secrets/keyring"
 )
 

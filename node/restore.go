@@ -9,7 +9,7 @@ import (
 
 	"supercluster/federation/group"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region"
 	"supercluster/region/roster"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region/record"
 	rowstate "supercluster/region/state"
 	"supercluster/registry"

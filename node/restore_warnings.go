@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/api/vault/vaultengines"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/roster"

@@ -9,12 +9,12 @@ import (
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
-	"supercluster/internal/security/keyfiles"
+	"supercluster/node/config"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"
+	"supercluster/secrets/keyfiles"
 	"supercluster/secrets/keyring"
 	"supercluster/secrets/kms"
 )

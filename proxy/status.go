@@ -11,9 +11,9 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/certstatus"
 	"supercluster/proxy/internal/overview"
 	"supercluster/proxy/internal/upstream"
+	"supercluster/registry/certstatus"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/naming"
 )

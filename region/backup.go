@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/backup"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/region/state"
 	"supercluster/region/store"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/region/roster"
 )
 

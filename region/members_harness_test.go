@@ -19,9 +19,9 @@ import (
 
 	"supercluster/chaos/crashfs"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/region/roster"
 	"supercluster/region/wire"
 )

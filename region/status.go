@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/node"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/region/roster"
 )
 

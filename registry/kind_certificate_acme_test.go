@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
+	"supercluster/registry/acmespec"
 	"supercluster/secrets/envelope"
 )
 

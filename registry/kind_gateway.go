@@ -10,8 +10,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/tree"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
+	"supercluster/registry/acmespec"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )

@@ -13,9 +13,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/tree"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/registry/acmespec"
 	"supercluster/registry/valid"
 )
 

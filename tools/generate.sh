@@ -62,7 +62,7 @@ cp tools/openapi.go.txt "$out/openapi.go"
 # The reference is generated last, because its generator imports the code in api/gen.
 reference=$scratch/reference
 buf build "$scratch/own" --as-file-descriptor-set --output "$scratch/descriptors.binpb"
-go run ./internal/dev/kindref -descriptors "$scratch/descriptors.binpb" -examples docs/reference/kinds/examples -out "$reference" \
+go run ./registry/kindref -descriptors "$scratch/descriptors.binpb" -examples docs/reference/kinds/examples -out "$reference" \
   -definitions "$scratch/definitions"
 
 # go:embed cannot read from docs, so the binary embeds a copy of the schema.

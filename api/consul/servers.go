@@ -7,7 +7,7 @@ import (
 	"uuid"
 
 	"supercluster/api/consul/wire"
-	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/regioninfo"
 	"supercluster/region/roster"
 )
 

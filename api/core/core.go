@@ -10,8 +10,8 @@ import (
 
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 	"supercluster/secrets/envelope"

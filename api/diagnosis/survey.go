@@ -6,7 +6,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // Survey is what a region answered. Where a call failed, its error is set and its answer is nil.

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v4"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // outputOnly lists the output-only fields other than meta, source and those in serverSet.

@@ -13,7 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/refusal"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

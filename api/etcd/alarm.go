@@ -10,8 +10,8 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 )
 
 // statusAge is for how long the status of the region is reused. Reading it is slow, and /health is public.

@@ -11,7 +11,7 @@ import (
 	"supercluster/api/etcd/snapshotfile"
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
-	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/regioninfo"
 )
 
 // MaxRequestBytes is etcd's default limit on the size of a request.

@@ -13,8 +13,8 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/region/roster"
 	"supercluster/registry/access"
 )

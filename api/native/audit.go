@@ -12,7 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/audit"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -14,9 +14,9 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -8,9 +8,9 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/backup"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 )
 
 // SecretValues serves the values of secrets. Package api/secrets implements it.

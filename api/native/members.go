@@ -8,7 +8,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/regioninfo"
 	"supercluster/registry/access"
 )
 

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/certstatus"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/certstatus"
 	"supercluster/registry/compat"
 	"supercluster/registry/flagspec"
 	"supercluster/registry/intention"

@@ -11,7 +11,7 @@ import (
 
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/regioninfo"
 )
 
 // Allocations stand for CPU time. Each login gets a warning, since its callback matches no route.

@@ -29,10 +29,10 @@ import (
 	"supercluster/api/native"
 	"supercluster/audit"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/noderpc"
+	"supercluster/region/regioninfo"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )

@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"supercluster/api/core"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/internal/testutil/memregion"
 	"supercluster/region"
 	"supercluster/region/backup"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/registry"
 )
 

@@ -11,7 +11,7 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 
 	"supercluster/internal/base/election"
-	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/regioninfo"
 )
 
 // healthPoll is how often a watcher of health is looked after. Health of a node changes rarely.

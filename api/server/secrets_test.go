@@ -20,8 +20,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/registry"
 	"supercluster/secrets/store"
 )

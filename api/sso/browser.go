@@ -9,8 +9,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth/oidc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/oidc"
 	"supercluster/registry/valid"
 )
 

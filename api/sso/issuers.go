@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/security/oidc"
+	"supercluster/auth/oidc"
 	"supercluster/registry/rbac"
 )
 

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth/oidc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/oidc"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )

@@ -17,9 +17,9 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth/oidc"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/security/oidc"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"

@@ -11,8 +11,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/internal/servers"
-	"supercluster/internal/config"
 	"supercluster/internal/testutil/testcli"
+	"supercluster/node/config"
 )
 
 func TestHelp_StartsWithExamples(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
+	"supercluster/region/regioninfo"
 	"supercluster/region/roster"
 )
 

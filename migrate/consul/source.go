@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
+	"supercluster/secrets/tlsfiles"
 )
 
 // Settings describe the connection to Consul.

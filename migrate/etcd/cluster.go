@@ -24,7 +24,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/certs/tlsfiles"
+	"supercluster/secrets/tlsfiles"
 )
 
 const (

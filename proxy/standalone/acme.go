@@ -15,10 +15,10 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/certs/acme"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
+	"supercluster/secrets/acme"
 )
 
 const acmePollInterval = 500 * time.Millisecond

@@ -17,8 +17,8 @@ import (
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 	"supercluster/secrets/envelope"
 )
 

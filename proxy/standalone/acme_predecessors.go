@@ -16,8 +16,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/inputfile"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/acmespec"
+	"supercluster/registry/acmespec"
 )
 
 // A certificate is stored under its name, in a directory that derives from the paths of --file. A start looks for those

@@ -7,7 +7,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/regioninfo"
 )
 
 // OutageAfter is how long a region may be without a leader before that is an outage. Until then writes and linearizable reads

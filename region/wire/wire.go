@@ -18,8 +18,8 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/noderpc"
+	"supercluster/region/regioninfo"
 )
 
 // Time limits. They bound how long a peer that is gone, or hostile, can hold resources.

@@ -21,11 +21,11 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testcli"
 	"supercluster/internal/testutil/wait"
+	"supercluster/node/devmode"
 )
 
 // sidecarRig is a development server, and the commands that use it.

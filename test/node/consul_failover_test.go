@@ -8,7 +8,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/devmode"
 )
 
 func TestRegions_PreparedQueryFailover(t *testing.T) {

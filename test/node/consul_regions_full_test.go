@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/wait"
+	"supercluster/node/devmode"
 )
 
 func TestRegions_ConsulCatalog(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/wait"
+	"supercluster/node/devmode"
 )
 
 // catalogResponse is a response of a region's Consul API.

@@ -24,9 +24,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
+	"supercluster/node/devmode"
 )
 
 // startCASites runs regions whose workload certificates have a lifetime.

@@ -18,11 +18,11 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testcli"
 	"supercluster/internal/testutil/wait"
+	"supercluster/node/devmode"
 	"supercluster/registry/workload"
 )
 

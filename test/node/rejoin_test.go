@@ -20,12 +20,12 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/config"
-	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/testdev"
 	"supercluster/internal/testutil/wait"
 	"supercluster/node"
+	"supercluster/node/config"
+	"supercluster/node/devmode"
 )
 
 // wipeDevRegion deletes all that a region of dev has, except its identity.

@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"supercluster/federation/adoption"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/devmode"
 	"supercluster/region/record"
 )
 

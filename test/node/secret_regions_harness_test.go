@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testdev"
 	"supercluster/internal/testutil/wait"
+	"supercluster/node/devmode"
 	"supercluster/region/record"
 )
 

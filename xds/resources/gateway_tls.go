@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/acmespec"
+	"supercluster/registry/acmespec"
 	"supercluster/xds/envoyconf"
 )
 

@@ -12,7 +12,7 @@ import (
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	"google.golang.org/protobuf/proto"
 
-	"supercluster/internal/certs/acmespec"
+	"supercluster/registry/acmespec"
 )
 
 // fileSecret returns a certificate whose chain and key are files on the machine of the proxy. Envoy reads them again when a

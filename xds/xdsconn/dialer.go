@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
+	"supercluster/secrets/tlsfiles"
 	"supercluster/xds/resources"
 )
 

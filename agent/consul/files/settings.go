@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"supercluster/api/consul/wire"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // Settings are the settings of a Consul agent that also apply to this one. A zero value is not set.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/auth/oidc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/oidc"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	"supercluster/auth/oidc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/oidc"
 	"supercluster/internal/security/sourcelimit"
 	"supercluster/registry"
 	"supercluster/registry/rbac"

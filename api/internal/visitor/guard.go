@@ -16,7 +16,7 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -8,7 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/protocol/regioninfo"
+	"supercluster/region/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -12,7 +12,7 @@ import (
 	"supercluster/api/diagnosis"
 	"supercluster/client"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // App holds the streams, environment and global flags of one invocation.

@@ -13,7 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
+	"supercluster/secrets/tlsfiles"
 )
 
 const (

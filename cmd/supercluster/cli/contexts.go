@@ -18,8 +18,8 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/certs/tlsfiles"
-	"supercluster/internal/config"
+	"supercluster/node/config"
+	"supercluster/secrets/tlsfiles"
 )
 
 // contexts is the context file.

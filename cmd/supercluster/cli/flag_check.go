@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // checkFlags runs before every command. It rejects flags that the command would ignore, and values

@@ -12,7 +12,7 @@ import (
 
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // flagError says in plain words what is wrong with a flag of any command: pflag says it in those of Go's own parsers.

@@ -13,7 +13,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // Decimal strips leading zeros from a number, which Go and YAML 1.1 would read as octal: port 0443

@@ -14,7 +14,7 @@ import (
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/registry/rbac"
 )
 

@@ -20,8 +20,8 @@ var mechanisms = []struct {
 }{
 	{"internal/base/atomicfile", regexp.MustCompile(`^os\.Rename\(`), []string{
 		"internal/base/atomicfile/atomicfile.go",
-		"internal/certs/tlsfiles/write.go", // renames two files before it syncs
-		"api/adminsocket/socket.go",        // moves a socket
+		"secrets/tlsfiles/write.go", // renames two files before it syncs
+		"api/adminsocket/socket.go", // moves a socket
 	}},
 	{"retry.Backoff", regexp.MustCompile(`(?i)^min\((max\(|cmp\.Or\()?(2 \* \S*(pause|wait|delay|backoff|retry|limit),|\S*(pause|wait|delay|backoff|retry) (\* 2,|<<))`), []string{
 		"registry/discovery/write.go", // doubles the size of a batch

@@ -21,7 +21,7 @@ func TestModules_SharedPackagesOmitRaft(t *testing.T) {
 	for _, pkg := range []string{"api/core", "internal/testutil/memregion"} {
 		for _, path := range linkedModules(t, pkg) {
 			if strings.Contains(path, "lni/dragonboat") || strings.Contains(path, "cockroachdb/pebble") {
-				t.Errorf("%s links %s: import internal/protocol/regioninfo instead of region", pkg, path)
+				t.Errorf("%s links %s: import region/regioninfo instead of region", pkg, path)
 			}
 		}
 	}

@@ -3,14 +3,14 @@ package main
 // These are groups of paths, for part.paths. Each group ends with a space, so that + joins them.
 // Most suites start their servers and proxies through cmd.
 const (
-	store   = "region/ node/ internal/protocol/regioninfo/ internal/tasks/ "
+	store   = "region/ node/ region/regioninfo/ internal/tasks/ "
 	regions = store + "federation/ registry/ internal/global/ "
 	traffic = "cmd/ node/ xds/ proxy/ auth/ limits/ waf/ registry/ api/gen/ " +
 		"xds/routing/ internal/mesh/ internal/certs/ internal/security/ "
 	apis = "cmd/ api/ node/ region/ registry/ secrets/ health/ dns/ agent/ " +
 		"internal/compat/ internal/security/ internal/protocol/batch/ "
 	cluster = `cmd/ client/.*\.go$ kubernetes/ deploy/ test/kubernetes/ docs/kubernetes/ ` +
-		"tools/kubernetes.sh tools/cluster.sh tools/proxies.sh internal/compat/kube internal/config/ "
+		"tools/kubernetes.sh tools/cluster.sh tools/proxies.sh internal/compat/kube node/config/ "
 	gateway = cluster + traffic + "migrate/kubernetes/gatewayapi/ conformance/gateway-api/ tools/gateway-api.sh "
 	product = regions + traffic + apis + `audit/ webhook/ migrate/ client/ internal/ ui/.*\.go$ `
 	// everyPart has the paths that concern all parts.
@@ -26,7 +26,7 @@ const (
 		cmd/supercluster/cli/catalog cmd/supercluster/cli/federation cmd/supercluster/cli/resource cmd/supercluster/cli/security
 		federation/feed federation/internal/move federation/link/protocol federation/liveness federation/local federation/placement
 		health/check limits/rule region/backup region/record region/roster region/state secrets/envelope internal/base/chunks
-		internal/base/fault internal/base/syntax internal/config internal/security/dialguard internal/certs/pemtext
+		internal/base/fault internal/base/syntax node/config internal/security/dialguard internal/certs/pemtext
 		federation/spill internal/telemetry/otelenv waf/engine xds/envoyconf xds/httpfilters xds/ir xds/resources registry
 		registry/access registry/canary registry/format registry/plan registry/policy registry/rbac registry/secretspec
 		registry/valid `

@@ -201,7 +201,7 @@ var parts = []part{
 	},
 	{
 		name: "deploy", about: "packages, the image and the chart",
-		paths: "deploy/ cmd/ node/ internal/config/ docs/ tools/version.sh", make: "test-deploy",
+		paths: "deploy/ cmd/ node/ node/config/ docs/ tools/version.sh", make: "test-deploy",
 	},
 	{
 		name: "kube-mesh", about: "injection and the mesh in a real cluster",

@@ -1,6 +1,6 @@
 package memregion
 
-import "supercluster/internal/protocol/regioninfo"
+import "supercluster/region/regioninfo"
 
 // Node is the name of the local node, which is the initial leader.
 const Node = "n1"

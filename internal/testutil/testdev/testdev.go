@@ -7,10 +7,10 @@ import (
 	"maps"
 	"testing"
 
-	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testlog"
 	"supercluster/node"
+	"supercluster/node/devmode"
 )
 
 // Regions are regions that run until the test ends. Their log is printed if it fails.

@@ -9,10 +9,10 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
 	"supercluster/kubernetes/internal/gateways"
 	"supercluster/kubernetes/internal/inject"
 	"supercluster/registry/valid"
+	"supercluster/secrets/tlsfiles"
 )
 
 // settings are the flags of `run`.

@@ -14,7 +14,7 @@ import (
 	"supercluster/client"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
-	"supercluster/internal/certs/tlsfiles"
+	"supercluster/secrets/tlsfiles"
 )
 
 const callTimeout = 10 * time.Second

@@ -13,7 +13,7 @@ import (
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 const (

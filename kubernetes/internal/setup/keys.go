@@ -11,9 +11,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
 	"supercluster/secrets/ca"
 	"supercluster/secrets/envelope"
+	"supercluster/secrets/tlsfiles"
 )
 
 const keyFile = "secrets.key"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/lazy"
-	"supercluster/internal/certs/tlsfiles"
+	"supercluster/secrets/tlsfiles"
 )
 
 // standInHash has the form of a password hash. No password is known for it.

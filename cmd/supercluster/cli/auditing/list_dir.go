@@ -10,7 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/audit"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // listDir prints the entries of an audit directory or a data directory, without a server.

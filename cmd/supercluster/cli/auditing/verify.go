@@ -14,7 +14,7 @@ import (
 	"supercluster/audit"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // verifyTimeout replaces the default of --timeout, because every node reads its whole log.

@@ -11,7 +11,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/registry/flagspec"
 )
 

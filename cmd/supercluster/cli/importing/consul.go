@@ -18,10 +18,10 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
-	"supercluster/internal/config"
 	"supercluster/migrate/consul"
+	"supercluster/node/config"
 	"supercluster/registry"
+	"supercluster/secrets/tlsfiles"
 )
 
 const consulHelp = `Copy the keys, the nodes with their services and checks, and the intentions of a Consul datacenter into a namespace,

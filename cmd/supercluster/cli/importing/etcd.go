@@ -12,8 +12,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
 	"supercluster/migrate/etcd"
+	"supercluster/node/config"
 )
 
 const etcdHelp = `Copy the keys and leases of an etcd cluster (3.4 or later) or a snapshot file into a namespace, verify them by

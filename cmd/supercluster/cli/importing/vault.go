@@ -15,8 +15,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
 	"supercluster/migrate/vault"
+	"supercluster/node/config"
 	"supercluster/registry/access"
 	"supercluster/registry/secretspec"
 )

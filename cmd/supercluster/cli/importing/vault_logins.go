@@ -10,8 +10,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
 	"supercluster/migrate/vault"
+	"supercluster/secrets/tlsfiles"
 )
 
 // vaultListener returns the listener that --logins-to names, with the CA and the token of the context.

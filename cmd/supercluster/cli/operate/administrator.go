@@ -12,7 +12,7 @@ import (
 	"supercluster/api/adminsocket"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 const adminSocketHelp = `Run the command on the machine of any running node, as the server's user or as root. It connects to the socket

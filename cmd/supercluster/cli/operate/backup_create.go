@@ -18,7 +18,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/fileowner"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
-	"supercluster/internal/security/keyfiles"
+	"supercluster/node/config"
 	"supercluster/region"
 	"supercluster/region/archive"
+	"supercluster/secrets/keyfiles"
 	"supercluster/secrets/keyring"
 )
 

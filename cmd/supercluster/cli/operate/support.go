@@ -20,7 +20,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // SupportBundleCommand returns the `support-bundle` command.

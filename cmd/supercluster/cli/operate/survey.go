@@ -16,7 +16,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
 	"supercluster/internal/base/errtext"
-	"supercluster/internal/certs/tlsfiles"
+	"supercluster/secrets/tlsfiles"
 )
 
 // surveyRegion asks a server about its region, and then every living member about itself. Those calls run concurrently, each with a

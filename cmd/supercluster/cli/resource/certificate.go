@@ -10,8 +10,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/certs/certstatus"
 	"supercluster/region/record"
+	"supercluster/registry/certstatus"
 )
 
 // certificateStatus is what -o json and yaml print for a certificate.

@@ -12,7 +12,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/registry/secretspec"
 )
 

@@ -19,7 +19,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lazy"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/registry/secretspec"
 )
 

@@ -23,9 +23,9 @@ import (
 	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/certs/tlsfiles"
-	"supercluster/internal/config"
 	"supercluster/internal/telemetry"
+	"supercluster/node/config"
+	"supercluster/secrets/tlsfiles"
 )
 
 // consulFlags are the flags with which the agent replaces a Consul agent.

@@ -20,8 +20,8 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
 	"supercluster/internal/telemetry"
+	"supercluster/node/config"
 )
 
 // tokenVariables hold the token of this program, which its children do not need.

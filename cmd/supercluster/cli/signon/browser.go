@@ -18,9 +18,9 @@ import (
 
 	"golang.org/x/oauth2"
 
+	"supercluster/auth/oidc"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/oidc"
 )
 
 // hasBrowser reports whether a browser that this process starts is likely to reach the user.

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // maxFile limits a file with a JWT, keys or certificates.

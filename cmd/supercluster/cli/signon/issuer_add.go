@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/pflag"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth/oidc"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/oidc"
 )
 
 // issuerFlags holds the flags of `issuer add`. Most of them set a field of the issuer directly.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth/oidc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/security/oidc"
 )
 
 // provider is an OpenID Connect provider, as the CLI uses it for one login.

@@ -14,8 +14,8 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth/oidc"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/security/oidc"
 	"supercluster/internal/testutil/testoidc"
 )
 

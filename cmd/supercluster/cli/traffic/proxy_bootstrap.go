@@ -15,8 +15,8 @@ import (
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
 	"supercluster/registry/access"
+	"supercluster/secrets/tlsfiles"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

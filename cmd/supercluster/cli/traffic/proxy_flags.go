@@ -11,7 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"

@@ -9,7 +9,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // checkCertDir validates --cert-dir, and makes it absolute: the gRPC process may start in another directory.

@@ -11,7 +11,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 const programName = "supercluster"

@@ -23,7 +23,7 @@ import (
 	"supercluster/cmd/supercluster/cli/signon"
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/tlsfiles"
+	"supercluster/secrets/tlsfiles"
 	"supercluster/ui"
 )
 

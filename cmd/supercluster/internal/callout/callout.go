@@ -21,8 +21,8 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/telemetry"
+	"supercluster/secrets/tlsfiles"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/certs/tlsfiles"
+	"supercluster/secrets/tlsfiles"
 )
 
 // catchHangups keeps SIGHUP from ending the process. It is called before any slow part of the start.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/protocol/devmode"
 	"supercluster/node"
+	"supercluster/node/devmode"
 )
 
 // devKeys are the keys that dev has flags for; the rest has one sensible value on a desk.

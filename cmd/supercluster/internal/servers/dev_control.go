@@ -13,8 +13,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/config"
+	"supercluster/node/devmode"
 )
 
 // devControl is a command that calls the control of the same name on the admin listener.

@@ -9,8 +9,8 @@ import (
 
 	"supercluster/cmd/supercluster/demo"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
-	"supercluster/internal/protocol/devmode"
+	"supercluster/node/config"
+	"supercluster/node/devmode"
 )
 
 // demoGatewayOffset is the distance from the HTTP port of the first region to the demo's gateway.

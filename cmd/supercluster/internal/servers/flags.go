@@ -10,7 +10,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 // keyFlags adds a flag for each key of the configuration that is in names (all for none).

@@ -8,8 +8,8 @@ import (
 
 	"supercluster/api/diagnosis"
 	"supercluster/dns"
-	"supercluster/internal/config"
 	"supercluster/node"
+	"supercluster/node/config"
 )
 
 // LocalNode reads the configuration of the node on this machine for doctor, and checks it as `server validate` does.

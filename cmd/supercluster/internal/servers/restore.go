@@ -14,8 +14,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli/operate"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/config"
 	"supercluster/node"
+	"supercluster/node/config"
 	"supercluster/region"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"supercluster/internal/config"
 	"supercluster/node"
+	"supercluster/node/config"
 )
 
 // restoreGroup runs `backup restore --group`. file is the path of the configuration.

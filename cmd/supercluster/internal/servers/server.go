@@ -12,8 +12,8 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/heapgoal"
-	"supercluster/internal/config"
 	"supercluster/node"
+	"supercluster/node/config"
 )
 
 // ServerCommand returns `supercluster server`.

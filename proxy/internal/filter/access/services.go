@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"supercluster/internal/security/oidc"
+	"supercluster/auth/oidc"
 	"supercluster/proxy/internal/forward"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/upstream"

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/acmespec"
+	"supercluster/registry/acmespec"
 )
 
 // A host that the CA cannot validate does not take the others down: they get a certificate without it. Later attempts

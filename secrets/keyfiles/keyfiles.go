@@ -9,7 +9,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
-	"supercluster/internal/config"
+	"supercluster/node/config"
 	"supercluster/secrets/envelope"
 	"supercluster/secrets/keyring"
 	"supercluster/secrets/kms"

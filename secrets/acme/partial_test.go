@@ -11,11 +11,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/internal/testutil/testacme"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 )
 
 // rewind changes the status of a certificate as if time had passed.

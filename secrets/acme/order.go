@@ -13,9 +13,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 	"supercluster/registry/valid"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"supercluster/internal/certs/acmespec"
+	"supercluster/registry/acmespec"
 )
 
 // The intervals between requests for renewal information (RFC 9773).

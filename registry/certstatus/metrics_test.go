@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -15,8 +15,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 )
 
 // signIn finds the account of the certificate at the CA, or registers one.

@@ -15,9 +15,9 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/internal/security/signedhook"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 )
 
 const (

@@ -16,12 +16,12 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/internal/testutil/memregion"
 	"supercluster/internal/testutil/testacme"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 	"supercluster/secrets/envelope"
 )
 

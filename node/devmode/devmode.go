@@ -6,7 +6,7 @@ import (
 	"net"
 	"strconv"
 
-	"supercluster/internal/config"
+	"supercluster/node/config"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/certs/acmespec"
+	"supercluster/registry/acmespec"
 )
 
 const (

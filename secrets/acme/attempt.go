@@ -12,9 +12,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 )
 
 const (

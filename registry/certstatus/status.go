@@ -8,7 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certs/acmespec"
+	"supercluster/registry/acmespec"
 )
 
 // Validity says whether clients accept the dates of a certificate.
