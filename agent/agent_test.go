@@ -16,8 +16,8 @@ import (
 
 	"supercluster/agent/data"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testsource"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testsource"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -18,9 +18,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
+	"supercluster/test/testutil/memregion"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // slowDisk runs a log whose syncs take 10 ms. synced is the contents of the file at the start of the

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/client"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestLimits_RejectOnlyTheNewHandle(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/fakeserver"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/fakeserver"
+	"supercluster/test/testutil/wait"
 )
 
 func cacheIn(dir string) func(*client.Config) {

@@ -25,9 +25,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/fakeserver"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/fakeserver"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 func putService(f *fixture, name string, endpoints ...client.Endpoint) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"supercluster/client"
-	"supercluster/internal/testutil/fakeserver"
+	"supercluster/test/testutil/fakeserver"
 )
 
 func TestWatchEntries(t *testing.T) {

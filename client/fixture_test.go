@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"supercluster/client"
-	"supercluster/internal/testutil/fakeserver"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/fakeserver"
+	"supercluster/test/testutil/wait"
 )
 
 // fixture is a client of a fake region.

@@ -5,7 +5,7 @@ import (
 
 	"supercluster/client"
 	"supercluster/client/flags"
-	"supercluster/internal/testutil/fakeserver"
+	"supercluster/test/testutil/fakeserver"
 )
 
 // The tests of client/openfeature run the shared vectors through a FlagSet.

@@ -14,7 +14,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/fakeserver"
+	"supercluster/test/testutil/fakeserver"
 )
 
 // scripted returns a client whose calls about leases and locks go to respond, with the method name.

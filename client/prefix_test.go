@@ -7,7 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/fakeserver"
+	"supercluster/test/testutil/fakeserver"
 )
 
 func TestWatchPrefix_BadEntries(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"supercluster/client"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 const canary = "hunter2"

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestSharedRevision(t *testing.T) {

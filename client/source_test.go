@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/client"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestStream_SourceAge(t *testing.T) {

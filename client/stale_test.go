@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"supercluster/client"
-	"supercluster/internal/testutil/fakeserver"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/fakeserver"
+	"supercluster/test/testutil/wait"
 )
 
 func TestStream_NewTargetsDoNotInterruptAReplay(t *testing.T) {

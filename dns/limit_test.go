@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/security/sourcelimit"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestLimiter(t *testing.T) { bubble.Test(t, testLimiter) }

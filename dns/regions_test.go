@@ -11,10 +11,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/memregion"
 )
 
 // region writes the record of a peer region, with its id as an alias.

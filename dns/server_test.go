@@ -17,8 +17,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/need"
 	"supercluster/registry"
+	"supercluster/test/testutil/need"
 )
 
 // serve runs a server until the test ends.

@@ -6,8 +6,8 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/registry"
+	"supercluster/test/testutil/memregion"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

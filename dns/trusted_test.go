@@ -8,8 +8,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"supercluster/internal/testutil/testlog"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testlog"
+	"supercluster/test/testutil/wait"
 )
 
 // A resolver in a trusted network gets complete responses at any rate. Loopback is trusted by default.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestAdopt_Refusals(t *testing.T) {

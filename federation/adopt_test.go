@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"supercluster/federation/adoption"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 var defaultSpace = adoption.Space{Tenant: 1, Namespace: 1}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // A region that receives but cannot apply has nothing new: its age grows, and it does not say that it is further.

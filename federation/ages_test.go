@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // A node that cannot tell whether it is behind vouches for nothing: what others have of its region grows old.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // Two living copies of a region in one incarnation, each heard by one region alone, which has a link of its own to what it

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/wait"
 )
 
 // In virtual time, with a store that takes 2 ms for an entry and 10 µs for a key, a backlog must

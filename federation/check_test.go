@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/wait"
 )
 
 func (s *site) fed() *Federation { return s.servers[0].fed }

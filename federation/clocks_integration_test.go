@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
 )
 
 // A region whose clock is an hour off joins, exchanges, knows how old everything is, and loses and finds others as any does. Each

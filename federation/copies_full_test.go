@@ -8,7 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestClone_RelaysOfManyNodes: the two copies hear different regions, and what answers them there are nodes that do not lead, which

@@ -11,8 +11,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestClone: two living copies of a region. One stops, nobody else diverges, and an operator decides.

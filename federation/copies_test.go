@@ -8,8 +8,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/feed"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestShown_Broken: heads that a peer shows and that do not parse end the call, and fence nobody.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestCredit_GoesOn: a channel with little credit has many times as much to say.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestCutAndHeal(t *testing.T) {

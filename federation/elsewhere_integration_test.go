@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestElsewhere_AllHadTheSameServer: the server of a region dies that both other regions are connected to. Each takes the other

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // silence loses everything from and to a node, as if it had died without a word.

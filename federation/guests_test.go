@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestAwaitedHome_OnlyWherePoliciesCanBe(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestRestored_ChannelUnknown: the only region that has a channel which is younger than the copy is not reached while its home heals.

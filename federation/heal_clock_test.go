@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/wait"
 )
 
 // offBy returns an operator whose writes are dated by a wrong clock.

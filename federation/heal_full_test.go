@@ -8,7 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestRestored_NoRoom: a region whose disk is full for longer than healing waits for peers does not begin a new incarnation without what

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // The report of a healing, with what could not be healed, outlives the leader that healed and the processes of all nodes.

@@ -9,9 +9,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/feed"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestRestored_HostilePeer: a peer that shows a head of the region, which it may have, gives its own records for it, or old ones.

@@ -11,10 +11,10 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/federation/local"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/wait"
 )
 
 var denyRule = placed(record.KindIntention, "db")

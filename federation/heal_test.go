@@ -15,9 +15,9 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 // keptNames is how many records a report of healing names at most.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestBundle_Expires: the roots by which a region is trusted end. What is up goes on; a new connection is refused, which is

@@ -17,9 +17,9 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
 	"supercluster/federation/rpc"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 // hostile is a peer with a valid certificate that says what the test wants.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"supercluster/federation/rpc"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestJoin_FloodIsBounded(t *testing.T) {

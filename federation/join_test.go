@@ -19,10 +19,10 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 func invite(t testing.TB, s *site) *pb.Invitation {

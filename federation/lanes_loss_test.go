@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // A steady stream of changes over a far path that loses packets: what is lost, and all behind it, comes with the copies,

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestLeaderChange: the leadership of a region of two nodes goes back and forth under writes on both sides.

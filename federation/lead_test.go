@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestLeaderChange_LinkFollows: a link is kept with the server that leads the peer, whichever that is.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestManyRegions: all converge after changes everywhere. 10 regions, or 60 with SUPERCLUSTER_FEDERATION_FULL=1. A tenth of

@@ -11,8 +11,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // withStrangers runs a test, in virtual time, on three regions that are not peers.

@@ -16,9 +16,9 @@ import (
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 // withMembers runs fn with three regions that trust each other's operators. The first is the home of "app".

@@ -19,12 +19,12 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/progress"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/operator"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/operator"
 )
 
 // worldDriver applies operator actions to a simulated world. It calls what the API would call.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/operator"
-	"supercluster/internal/testutil/scale"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/operator"
+	"supercluster/test/testutil/scale"
 )
 
 const usualOperatorSeeds = 30

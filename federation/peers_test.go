@@ -12,9 +12,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 // withPeers runs a test on three converged regions at the current level. The first is the home of

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
 )
 
 // A region that is cut from all others demotes nobody, and its records stay.

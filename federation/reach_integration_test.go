@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestReach_LossOfARegion(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
 )
 
 // reached tells what a node thinks of a region.

@@ -10,10 +10,10 @@ import (
 	"supercluster/federation/link"
 	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/wait"
 )
 
 // history returns nil for the regions of other tests, which add their peers one side at a time.

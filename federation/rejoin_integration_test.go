@@ -16,9 +16,9 @@ import (
 	"supercluster/federation/outdated"
 	"supercluster/federation/peering"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/wait"
 )
 
 // The namespace `default` is federated in these tests, and this one is not.

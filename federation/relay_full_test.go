@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestRelay_Cycle: nobody hears of a region that is gone; three relays have the same of it and ask each other in a ring.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"supercluster/federation/progress"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 // via tells through whom the channels of a region come: its name if all come through one.

@@ -10,9 +10,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/placement"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 var allRetained = placement.Selection{Tenant: 1, Namespace: 1}

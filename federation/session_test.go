@@ -11,8 +11,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/progress"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // sessionWrite is a put with what its session token says.

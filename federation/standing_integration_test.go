@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"supercluster/federation/progress"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
 )
 
 // A watch hears of the regions that it can show records of, by what channels they come, and how far and how old that is.

@@ -11,10 +11,10 @@ import (
 	"supercluster/federation/progress"
 	"supercluster/federation/reach"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/memregion"
 )
 
 // twin is an in-memory region that several nodes share. It counts what they import.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestSummaries: a region that gets no instances of another follows what that has of each service, in numbers. However often

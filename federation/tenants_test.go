@@ -9,8 +9,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestTenants: a peer hears of the tenant that it names and of those that are linked to its own, and of no other.

@@ -25,9 +25,9 @@ import (
 	"supercluster/federation/link/shaper"
 	"supercluster/federation/local"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testca"
 )
 
 // world is regions and a network between them: simulated in a bubble's virtual time, or loopback UDP.

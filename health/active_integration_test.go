@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestActive_TenThousand: with bounded probes in flight every check is still probed in each interval, and

@@ -13,8 +13,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/health/check"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 // frozen is a region whose view does not advance.

@@ -9,9 +9,9 @@ import (
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
+	"supercluster/test/testutil/bubble"
 )
 
 func aliasOf(service, id string) *pb.Check {

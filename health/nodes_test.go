@@ -9,8 +9,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/regioninfo"
+	"supercluster/test/testutil/bubble"
 )
 
 // takeOverWithin is the longest time from the death of a node until others probe its checks.

@@ -18,10 +18,10 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testxds"
 )
 
 // pool is a host name, and the machines behind it.

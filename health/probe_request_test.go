@@ -20,7 +20,7 @@ import (
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 // checkAt returns the target of a check of an instance that listens on addr.

@@ -23,7 +23,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func newProber() prober { return prober{dial: (&addressFilter{local: onThisMachine}).dial} }

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 func pemOf(c tls.Certificate) string {

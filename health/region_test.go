@@ -13,9 +13,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/memregion"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 // removable returns an instance that asks to be removed after a minute of being critical, and its address. Each has

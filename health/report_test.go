@@ -11,8 +11,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 // threeNodes starts a region of three nodes.

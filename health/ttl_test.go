@@ -14,9 +14,9 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/health/check"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 func statusOp(in *registry.InstanceView, s *pb.CheckStatus) (record.Op, error) {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 // Two nodes survive the loss of the majority. Each must know the results of the other's checks too.

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/limits/rule"
+	"supercluster/test/testutil/bubble"
 )
 
 // briefStream is a connection of the tenant acme that ends at once.

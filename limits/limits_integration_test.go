@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // Once the burst is used up, each second admits 99 to 101 % of the rate: however the load is spread, while any node dies, and when it is back.

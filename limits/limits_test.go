@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/limits/rule"
+	"supercluster/test/testutil/bubble"
 )
 
 // offer sends requests at random times for a second, and returns how many were admitted.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestDiskProbe_WritesToTheLogOnlyWhenSlow(t *testing.T) {

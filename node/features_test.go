@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testdev"
+	"supercluster/test/testutil/testdev"
 )
 
 // The features stop in the reverse order of their list, and some depend on their position in it.

@@ -17,7 +17,7 @@ import (
 	"supercluster/agent/consul"
 	"supercluster/auth"
 	"supercluster/internal/telemetry"
-	"supercluster/internal/testutil/testdev"
+	"supercluster/test/testutil/testdev"
 )
 
 var (

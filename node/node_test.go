@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
 	"supercluster/node/config"
+	"supercluster/test/testutil/procs"
 )
 
 func singleNode(t *testing.T, flags map[string][]string) config.Server {

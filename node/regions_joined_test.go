@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"supercluster/federation"
-	"supercluster/internal/testutil/testdev"
 	"supercluster/node"
 	"supercluster/node/config"
+	"supercluster/test/testutil/testdev"
 )
 
 func TestRegions_StartJoined(t *testing.T) {

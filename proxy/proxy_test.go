@@ -24,9 +24,9 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
 	"supercluster/proxy/internal/listener"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

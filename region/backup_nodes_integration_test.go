@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/store"
+	"supercluster/test/testutil/wait"
 )
 
 // TestBackup_ThreeNodes: a region of three under writes is backed up by every node; it restores to three running nodes that

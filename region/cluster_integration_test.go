@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/wire"
+	"supercluster/test/testutil/wait"
 )
 
 func TestCluster_WritesGoOnWhenTheLeaderIsKilled(t *testing.T) {

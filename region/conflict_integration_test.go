@@ -10,8 +10,8 @@ import (
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 // Each rejected index costs a round trip and a copy of all later entries.

@@ -5,7 +5,7 @@ package region
 import (
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestDisk_AlarmOfANodeThatIsDown(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/store"
+	"supercluster/test/testutil/wait"
 )
 
 func TestDuties_ClockIsClaimedAndCompactedHistoryIsPurged(t *testing.T) {

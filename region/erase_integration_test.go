@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 // contains reports whether a file below a directory has some bytes.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/roster"
+	"supercluster/test/testutil/wait"
 )
 
 // A new replica needs time to start, however long the leader has been in office.

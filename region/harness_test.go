@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/wire"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // cluster is a region in one process.

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 func TestHistoryID_TwoDisksLost(t *testing.T) {

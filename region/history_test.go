@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testlog"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testlog"
+	"supercluster/test/testutil/wait"
 )
 
 const historyPatience = time.Minute

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/roster"
+	"supercluster/test/testutil/wait"
 )
 
 // A node that gets its leases from a snapshot answers for them and expires them once it leads.

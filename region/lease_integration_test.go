@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/backup"
+	"supercluster/test/testutil/wait"
 )
 
 // The leases of a backup are live in the restored region, whose terms start again.

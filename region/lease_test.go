@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/wait"
 )
 
 func leaseKey(id uint64) record.LeaseKey { return record.LeaseKey{Tenant: 1, Namespace: 1, ID: id} }

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 // A region is upgraded node by node, the leader among them, with a node that is put back on the way: the level rises with the last one.

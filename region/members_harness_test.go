@@ -19,11 +19,11 @@ import (
 
 	"supercluster/chaos/crashfs"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/regioninfo"
 	"supercluster/region/roster"
 	"supercluster/region/wire"
+	"supercluster/test/testutil/wait"
 )
 
 // patience bounds every wait for a change of members on a crowded machine.

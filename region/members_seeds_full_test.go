@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"supercluster/internal/testutil/scale"
 	"supercluster/region/record"
+	"supercluster/test/testutil/scale"
 )
 
 // Nodes are added, replaced and removed under writes, while one is cut off and some or all lose their power, with snapshots from every other entry to never.

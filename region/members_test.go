@@ -15,9 +15,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/roster"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMembers_OneToThreeAndBack(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 func TestCluster_EveryNodeWritesAndReads(t *testing.T) {

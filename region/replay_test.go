@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/wait"
 )
 
 func TestReplay(t *testing.T) {

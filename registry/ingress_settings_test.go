@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testca"
 )
 
 func TestSettingsForIngresses_AreValidatedAndRequireLevel8(t *testing.T) {

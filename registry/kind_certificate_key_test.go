@@ -16,8 +16,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
 	"supercluster/registry/policy"
+	"supercluster/test/testutil/testca"
 )
 
 func selfSigned[K crypto.Signer](key K, err error) string {

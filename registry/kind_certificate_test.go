@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/secrets/envelope"
+	"supercluster/test/testutil/testca"
 )
 
 func randomID() (id [16]byte) {

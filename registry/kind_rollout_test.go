@@ -8,9 +8,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/memregion"
 )
 
 func hashedBy(header string, plan *pb.Rollout) *pb.Resource {

@@ -7,9 +7,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
+	"supercluster/test/testutil/testca"
 )
 
 func TestPutServiceOp_TLS(t *testing.T) {

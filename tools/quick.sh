@@ -40,5 +40,5 @@ mapfile -t tested < <(for dir in "${packages[@]}"; do compgen -G "$dir/*_test.go
 go test -vet=off ./internal/dev/lint
 if [ ${#tested[@]} -gt 0 ] && [ -n "$(tools/test.sh run -list unit "${tested[@]}")" ]; then tools/test.sh run unit "${tested[@]}" -- -short; fi
 # These directories have no unit tier, but their untagged tests start no servers.
-printf '%s\n' "${tested[@]}" | { grep -E '^\./(cmd|migrate|internal/dev|internal/testutil)/' || true; } | xargs -r go test -vet=off -short
+printf '%s\n' "${tested[@]}" | { grep -E '^\./(cmd|migrate|internal/dev|test/testutil)/' || true; } | xargs -r go test -vet=off -short
 echo "left out, and run by make lint and make test-all: other tiers, tests that skip with -short, and packages that only import what changed"

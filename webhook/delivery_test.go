@@ -16,11 +16,11 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testreceiver"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"
+	"supercluster/test/testutil/testreceiver"
+	"supercluster/test/testutil/wait"
 )
 
 func TestDelivery_SendsWhatIsSelected(t *testing.T) {

@@ -15,14 +15,14 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testnode"
-	"supercluster/internal/testutil/testreceiver"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/live"
 	"supercluster/secrets/envelope"
+	"supercluster/test/testutil/testnode"
+	"supercluster/test/testutil/testreceiver"
+	"supercluster/test/testutil/wait"
 )
 
 // node is a real region of one node. Tests start and stop runners on it.

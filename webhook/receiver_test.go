@@ -15,7 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testreceiver"
+	"supercluster/test/testutil/testreceiver"
 )
 
 func hang(_ http.ResponseWriter, r *http.Request, _ *testreceiver.Request) bool {

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 // gRPC clients would send plain text to instances that speak TLS, so they get none of them.

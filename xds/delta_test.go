@@ -9,8 +9,8 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

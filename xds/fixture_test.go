@@ -9,8 +9,8 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
-	"supercluster/internal/testutil/testlog"
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/testlog"
+	"supercluster/test/testutil/testxds"
 )
 
 const patience = testxds.Patience

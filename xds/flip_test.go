@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/ir"
 )
 

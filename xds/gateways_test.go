@@ -9,9 +9,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

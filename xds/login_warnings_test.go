@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/ir"
 )
 

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

@@ -3,8 +3,8 @@ package xds
 import (
 	"testing"
 
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 // meshRig is a server with a workload CA.

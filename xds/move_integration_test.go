@@ -12,9 +12,9 @@ import (
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
 

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testxds"
 )
 
 // trial is a bench with variants.

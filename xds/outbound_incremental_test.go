@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/resources"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
 

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
 

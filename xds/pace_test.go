@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestPacer_HoldsOnlyServicesAndOnlyUnderLoad(t *testing.T) {

@@ -21,11 +21,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/proxy"
 	"supercluster/registry"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/ir"
 )
 

@@ -5,7 +5,7 @@ package xds
 import (
 	"testing"
 
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/testxds"
 )
 
 func TestEnvoy_ReconnectsInEveryVersion(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 // An instance of another region serves while this region has none. For a gRPC client each step is complete once it

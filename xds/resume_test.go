@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
 

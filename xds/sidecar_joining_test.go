@@ -7,9 +7,9 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/registry/intention"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
 

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/testxds"
 )
 
 // A gRPC client without a proxy honours the hash and the total timeout of a route.

@@ -17,10 +17,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/internal/consumerfeed"
 	"supercluster/xds/resources"
 )

@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
 

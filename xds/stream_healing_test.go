@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"supercluster/federation/outdated"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

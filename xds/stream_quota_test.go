@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 func TestStream_CountsTowardTheTenantQuota(t *testing.T) {

@@ -16,11 +16,11 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

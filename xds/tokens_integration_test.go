@@ -20,9 +20,9 @@ import (
 	grpcmetadata "google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
 

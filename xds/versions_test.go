@@ -9,7 +9,7 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

@@ -10,7 +10,7 @@ import (
 	"supercluster/agent/data"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/fakeserver"
+	"supercluster/test/testutil/fakeserver"
 )
 
 func TestFromClient_UndecodableRecords(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestProxyRun in test/cli covers this package with a real Envoy.

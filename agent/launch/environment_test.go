@@ -10,7 +10,7 @@ import (
 
 	"supercluster/agent/data"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testsource"
+	"supercluster/test/testutil/testsource"
 )
 
 // The tests of processes and signals are in test/sidecar.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/fuzzing"
+	"supercluster/test/testutil/fuzzing"
 )
 
 // A template that fails has no output, and its error reveals no secret and is not a recovered panic.

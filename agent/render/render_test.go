@@ -14,7 +14,7 @@ import (
 
 	"supercluster/agent/data"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testsource"
+	"supercluster/test/testutil/testsource"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

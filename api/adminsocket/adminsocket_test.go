@@ -19,13 +19,13 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testnode"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/live"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/testnode"
 )
 
 // node is a region of one node with its admin socket.

@@ -21,9 +21,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/bubble"
 )
 
 // listener authenticates calls against a policy that a test fills.

@@ -20,7 +20,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // choppyConn splits writes at random, so that records arrive in parts.

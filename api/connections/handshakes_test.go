@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/credentials"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 	"supercluster/xds/resources"
 )
 

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 	"supercluster/xds/resources"
 )
 

@@ -13,11 +13,11 @@ import (
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/server"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 	"supercluster/secrets/envelope"
+	"supercluster/test/testutil/wait"
 )
 
 type aclToken struct{ AccessorID, SecretID string }

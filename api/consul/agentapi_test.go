@@ -13,7 +13,7 @@ import (
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"supercluster/api/server"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // catalogChange makes a random change to a few services on a few nodes.

@@ -18,11 +18,11 @@ import (
 	"supercluster/api/server"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/memregion"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/memregion"
+	"supercluster/test/testutil/wait"
 )
 
 // datacenters is two servers and the link between them. The tenant `shop` of here is linked to `store`

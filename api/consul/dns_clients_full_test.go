@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"supercluster/dns"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // HAProxy does not repeat a query over TCP, and discards truncated addresses.

@@ -17,8 +17,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/server"
 	"supercluster/dns"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 // serverWithDNS starts a server whose DNS listener has other settings.

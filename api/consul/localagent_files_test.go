@@ -13,7 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 const passingWeb = "/v1/health/service/web?passing"

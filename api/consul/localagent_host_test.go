@@ -17,8 +17,8 @@ import (
 	"github.com/miekg/dns"
 
 	"supercluster/api/server"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // handled waits until the handlers of watches have written a text to a file, and returns its lines.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestLocalAgent_ServicesFollowANewAddress(t *testing.T) {

@@ -24,8 +24,8 @@ import (
 	"supercluster/agent"
 	agentconsul "supercluster/agent/consul"
 	"supercluster/agent/consul/upstream"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // localAgent is an agent in this process. Its client sends requests to the agent, and server to the server.

@@ -14,8 +14,8 @@ import (
 	"supercluster/api/consul/agents"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/consulname"
+	"supercluster/test/testutil/wait"
 )
 
 // loses waits until the response to a GET no longer contains a text.

@@ -23,10 +23,10 @@ import (
 	"supercluster/api/server"
 	"supercluster/dns"
 	"supercluster/health"
-	"supercluster/internal/testutil/testnode"
 	"supercluster/region"
 	"supercluster/registry/live"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/testnode"
 )
 
 // The names of the region and the node of every test server.

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/api/consul/convert"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestNative_MetaSetsTheSidecarPort(t *testing.T) {

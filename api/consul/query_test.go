@@ -22,11 +22,11 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/dns"
-	"supercluster/internal/testutil/memregion"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/memregion"
+	"supercluster/test/testutil/wait"
 )
 
 func (c *client) createQuery(definition string) string {

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestRegister_DeregisteringAServerRemovesAllItsServices(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/server"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/regioninfo"
+	"supercluster/test/testutil/wait"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/kv"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/wait"
 )
 
 func (c *client) session(body string) string {

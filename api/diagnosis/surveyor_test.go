@@ -15,8 +15,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/noderpc"
+	"supercluster/test/testutil/bubble"
 )
 
 // fakeRegion is a healthy region of three nodes, as n1 sees it.

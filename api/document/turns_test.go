@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestTurns_OneCallerDoesNotBlockAnother(t *testing.T) {

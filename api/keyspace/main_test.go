@@ -12,10 +12,10 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/api/core"
-	"supercluster/internal/testutil/testnode"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testnode"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -21,9 +21,9 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/wait"
 )
 
 // model runs transactions on maps, one operation after the other.

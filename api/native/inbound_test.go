@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/memregion"
 )
 
 // onePeer is a federation in which dc2 serves one namespace, and receives one kind.

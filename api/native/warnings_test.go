@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/memregion"
+	"supercluster/test/testutil/memregion"
 )
 
 func parsedResource(t *testing.T, text string) *pb.Resource {

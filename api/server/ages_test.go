@@ -14,9 +14,9 @@ import (
 	"supercluster/api/native"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/wait"
 )
 
 // oldCopy is a Sources that knows dc2.

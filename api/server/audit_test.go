@@ -29,12 +29,12 @@ import (
 	"supercluster/api/native"
 	"supercluster/audit"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/noderpc"
 	"supercluster/region/regioninfo"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 // auditedRegion is a region of one node with an audit log.

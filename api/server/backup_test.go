@@ -22,9 +22,9 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/backup"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestBackup_OnlyOperators: a backup is everything, so that reading everything does not suffice.

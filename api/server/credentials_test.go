@@ -23,10 +23,10 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 // tlsNode is a server with TLS listeners, the operator certificate `op`, and one administrator token.

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"supercluster/api/authn"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // Who reads slowly gets a whole answer, however long it takes and however late it begins; who stops reading is let go.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/scale"
+	"supercluster/test/testutil/scale"
 )
 
 // SUPERCLUSTER_ETCD is the binary of bench/peer/etcd.

@@ -27,9 +27,9 @@ import (
 
 	"supercluster/api/etcd"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 // keysClient is a client of the etcd API whose methods fail the test on an error.

@@ -26,9 +26,9 @@ import (
 
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/testca"
 )
 
 // jsonClient calls the HTTP side of an etcd listener.

@@ -12,10 +12,10 @@ import (
 	etcdpb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/lease"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 // stallingRegion is a real region that can hold back the result of one write, and the responses to keep-alives.

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"supercluster/api/core"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region"
 	"supercluster/region/backup"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/regioninfo"
 	"supercluster/registry"
+	"supercluster/test/testutil/memregion"
 )
 
 // fakeRegion adds scripted nodes and backups to an in-memory region.

@@ -23,8 +23,8 @@ import (
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testca"
 )
 
 // commonName is the name of an operator where it is for people: it decides nothing.

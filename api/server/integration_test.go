@@ -15,9 +15,9 @@ import (
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testnode"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
+	"supercluster/test/testutil/testnode"
+	"supercluster/test/testutil/wait"
 )
 
 // realNode is a server over a real region of one node: log, disk and view as in `dev`.

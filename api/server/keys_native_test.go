@@ -19,8 +19,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/wait"
 )
 
 // nativeKeys is a node with the clients of its native API for keys, leases and locks.

@@ -28,9 +28,9 @@ import (
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/wait"
 )
 
 // keyWorld is a world on a real node, which serves keys and the etcd API.

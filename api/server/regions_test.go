@@ -13,8 +13,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/registry"
+	"supercluster/test/testutil/memregion"
 )
 
 // twoRegions is a server whose registry has instances of dc1, its own, and of dc2, whose copy is 7 s old.

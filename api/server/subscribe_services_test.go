@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/memregion"
 )
 
 // endpoints checks the next change, which must be for one service target.

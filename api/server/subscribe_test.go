@@ -20,8 +20,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 // unsteadyRegion is a real region whose history ID and leader a test can take away.

@@ -18,11 +18,11 @@ import (
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/wait"
 )
 
 // Quota implements core.QuotaStore. It always counts, so tests compare Apply's decisions with a count.

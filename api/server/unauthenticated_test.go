@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"supercluster/api/authn"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // handshakes answers each handshake as if it came from a client without a certificate.

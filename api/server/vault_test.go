@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testvault"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testvault"
 )
 
 func TestVault_TLS(t *testing.T) {

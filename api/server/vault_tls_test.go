@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 func TestVault_TLSVersions(t *testing.T) {

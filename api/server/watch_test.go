@@ -24,8 +24,8 @@ import (
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 // line shows a message in one line.

@@ -14,8 +14,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testoidc"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testoidc"
 )
 
 const (

@@ -16,12 +16,12 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/memregion"
-	"supercluster/internal/testutil/testoidc"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/memregion"
+	"supercluster/test/testutil/testoidc"
 )
 
 // region is a LoginService on an in-memory region.

@@ -11,8 +11,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testoidc"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testoidc"
 )
 
 func issuerWith(t *testing.T, fields string) *pb.Issuer {

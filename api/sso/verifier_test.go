@@ -21,11 +21,11 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testoidc"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testoidc"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -21,10 +21,10 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

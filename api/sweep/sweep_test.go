@@ -16,10 +16,10 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/bubble"
 )
 
 // store applies transactions to a map of records, without their comparisons. It has no tenants, so

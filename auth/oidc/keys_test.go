@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testoidc"
+	"supercluster/test/testutil/testoidc"
 )
 
 func TestParseKeys(t *testing.T) {

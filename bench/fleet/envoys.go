@@ -10,8 +10,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
 const (

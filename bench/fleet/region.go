@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
 const (

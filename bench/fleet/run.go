@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/bench/fleet/sidecar"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // Options configure a run.

@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/bench/fleet/sidecar"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
 	"supercluster/client"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

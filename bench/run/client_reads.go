@@ -16,7 +16,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/measure"
 	"supercluster/client"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

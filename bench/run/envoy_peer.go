@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // startPeerEnvoy starts the bare LinearCache and Envoy with a static listener and one EDS cluster.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // startEtcd starts n etcd members and gives their client addresses.

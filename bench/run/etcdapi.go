@@ -15,7 +15,7 @@ import (
 
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // etcdClients is the number of concurrent callers in the benchmark of the etcd API.

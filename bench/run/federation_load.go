@@ -14,7 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/measure"
 	"supercluster/chaos/fleet"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 const (

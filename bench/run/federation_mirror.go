@@ -17,8 +17,8 @@ import (
 	"supercluster/bench/measure"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // withMirror puts the lag of etcdctl make-mirror beside ours on the line of 40 ms. The mirror runs beside its

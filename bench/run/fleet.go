@@ -14,7 +14,7 @@ import (
 	"supercluster/bench/fleet"
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

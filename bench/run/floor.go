@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // Names of floors.

@@ -13,7 +13,7 @@ import (
 	"supercluster/bench/gate"
 	"supercluster/bench/internal/loadgen"
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // neverReached is the rate of all limits, in requests a second: what is measured is the counting.

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // issuer is as much of OpenID Connect as it takes to get a token and a session. It is not asked while requests are measured.

@@ -17,7 +17,7 @@ import (
 	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
 	"supercluster/bench/unary"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

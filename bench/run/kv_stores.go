@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // kvBaseline is a system with which `write` and `read` compare SuperCluster.

@@ -13,7 +13,7 @@ import (
 	"supercluster/bench/gate"
 	"supercluster/bench/internal/redirection"
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

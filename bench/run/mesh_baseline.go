@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 const (

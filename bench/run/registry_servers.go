@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"supercluster/bench/internal/httpconn"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // catalogServer is the leader of a SuperCluster region or of a Consul cluster.

@@ -10,7 +10,7 @@ import (
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const leaderCPUUnit = "us CPU"

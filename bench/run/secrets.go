@@ -14,7 +14,7 @@ import (
 
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // secretJob is one kind of request at one concurrency.

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 var (

@@ -11,8 +11,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/internal/loadgen"
 	"supercluster/bench/internal/proctree"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // destinationDocuments takes the name and the protocol of a service, the port of its backend, and its sidecar port.

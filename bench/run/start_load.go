@@ -16,7 +16,7 @@ import (
 	"supercluster/bench/internal/httpconn"
 	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // The load under which memory is measured. Rates are per second.

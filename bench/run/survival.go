@@ -19,8 +19,8 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // regionLoss is one way to lose a region.

@@ -11,8 +11,8 @@ import (
 
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
 // trafficJob is one way in which clients use a proxy.

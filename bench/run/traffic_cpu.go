@@ -9,7 +9,7 @@ import (
 
 	"supercluster/bench/internal/proctree"
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // preciseCPU returns the CPU time of a process whose threads do not end. Where the kernel has no scheduler

@@ -12,7 +12,7 @@ import (
 
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // benchFeatures measures the CPU time that a proxy uses for a request: ours against the baselines, and with each

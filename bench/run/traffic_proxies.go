@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // proxySetup is what every proxy is started with.

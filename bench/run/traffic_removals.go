@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"slices"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // object is a part of Envoy's configuration, in JSON.

@@ -9,7 +9,7 @@ import (
 
 	pebble "github.com/cockroachdb/pebble/v2/vfs"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // Everything that changes a disk waits while it stands still, and is done when it goes on; what reads does not wait.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"supercluster/chaos/load"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // both is what happened meanwhile to the requests of Envoy and to the calls of the gRPC client.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 // The demo passes its own checks. Its backends are the program of all scenes, so that is built first.

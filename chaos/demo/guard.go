@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // statusOf sends a request through Envoy; 0: there was no answer.

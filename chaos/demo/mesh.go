@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"supercluster/chaos/load"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // mesh is the third act: web in dc1 calls db, which has an instance in dc1 and one in dc2. All have sidecars.

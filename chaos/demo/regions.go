@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"supercluster/chaos/load"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // regions is the second act: an instance in each of three regions, and Envoy and a gRPC client in the first one.

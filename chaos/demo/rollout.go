@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"supercluster/chaos/load"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // rollBack writes a policy that refuses the requests of the load. It reaches one of two Envoys, and the servers take it back.

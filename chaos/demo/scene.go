@@ -11,7 +11,7 @@ import (
 	"os"
 
 	"supercluster/chaos/tally"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // Scene plays the demo.

@@ -13,7 +13,7 @@ import (
 	"supercluster/chaos/load"
 	"supercluster/chaos/tally"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

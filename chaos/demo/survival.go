@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // resumesWithin is how long after the loss of a region its clients must work again.

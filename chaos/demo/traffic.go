@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"supercluster/chaos/load"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // apply writes records from a file, which it shows.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // The requests to ext4 that x/sys does not name, and the flag of a shutdown that loses the journal, too.

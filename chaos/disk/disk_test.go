@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
+	"supercluster/test/testutil/need"
 )
 
 func newDisk(t *testing.T) *Disk {

@@ -14,7 +14,7 @@ import (
 	"supercluster/chaos/history"
 	"supercluster/chaos/report"
 	"supercluster/chaos/schedule"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // ran runs one seed over a toy in virtual time and gives its report and its history.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/chaos/schedule"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/tally"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 const (

@@ -5,7 +5,7 @@ package federation
 import (
 	"testing"
 
-	"supercluster/internal/testutil/need"
+	"supercluster/test/testutil/need"
 )
 
 // A tenth of `make chaos-moves`. No server is killed, so no call may fail.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/need"
+	"supercluster/test/testutil/need"
 )
 
 // A short run of the first part of what `make chaos-scenes` does: one exporter, one importer and one leader are killed.

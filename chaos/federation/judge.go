@@ -9,7 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/tally"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // equal waits until every region is equal to its sources, by digest.

@@ -11,7 +11,7 @@ import (
 	"supercluster/chaos/drive"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // askEvery is how often is asked while waiting: the servers need the processors.

@@ -18,7 +18,7 @@ import (
 	"supercluster/chaos/wan"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 const (

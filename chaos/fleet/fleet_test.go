@@ -7,7 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/need"
+	"supercluster/test/testutil/need"
 )
 
 // Regions join over both forms of the network, and what is written in one is in the others, later than the line allows.

@@ -14,7 +14,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // Trusting returns sites of n nodes that accept the operators of each other.

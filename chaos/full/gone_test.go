@@ -13,7 +13,7 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/history"
 	"supercluster/chaos/schedule"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // broken is a world whose region dc1 has one server, which ended and said why.

@@ -18,7 +18,7 @@ import (
 	"supercluster/chaos/drive"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/schedule"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

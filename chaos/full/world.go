@@ -18,7 +18,7 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/lan"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

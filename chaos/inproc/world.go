@@ -15,11 +15,11 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/drive"
 	"supercluster/chaos/schedule"
-	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/secrets/ca"
+	"supercluster/test/testutil/procs"
 )
 
 // The first tenant and namespace of a region.

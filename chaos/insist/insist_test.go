@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // A request is repeated until one is answered, each attempt has its own time, and the last error is told when time is over.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // Two servers talk through the network; what goes one way is held back, the other way goes on, and nothing is lost.

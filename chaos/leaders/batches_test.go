@@ -16,9 +16,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	goclient "supercluster/client"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // A Go client writes through a node of this version in a region of the previous release, and through the older nodes

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

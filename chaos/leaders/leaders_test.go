@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 // A short run of what `make chaos` does in full: real processes, the leader killed under a recorded history.

@@ -18,8 +18,8 @@ import (
 	"supercluster/chaos/insist"
 	"supercluster/chaos/tally"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
+	"supercluster/test/testutil/procs"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"supercluster/chaos/load"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/lifecycle"

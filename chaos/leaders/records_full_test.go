@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 var update = flag.Bool("update", false, "let TestUpgrade_Records write the archives that TestUpgrade_StoredData lacks")

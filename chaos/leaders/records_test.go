@@ -19,9 +19,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 var (

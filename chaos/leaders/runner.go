@@ -14,7 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/history"
 	"supercluster/chaos/tally"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // runner is one run: what it started and what it found.

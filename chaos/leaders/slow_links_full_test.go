@@ -18,9 +18,9 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/insist"
 	"supercluster/chaos/lan"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // slowRegion is a region whose servers reach each other through delayed links.

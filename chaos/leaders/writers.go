@@ -16,7 +16,7 @@ import (
 	"supercluster/chaos/history"
 	"supercluster/chaos/insist"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

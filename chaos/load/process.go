@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"supercluster/chaos/clients/raw"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // What the program of the scenes does in processes of their own, beside scenes.

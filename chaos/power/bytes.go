@@ -15,8 +15,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/damage"
 	"supercluster/chaos/tally"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/disk"
 	"supercluster/chaos/tally"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // diskSize leaves more room than a server wants to see free. The files are sparse.

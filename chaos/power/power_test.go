@@ -3,7 +3,7 @@ package power
 import (
 	"testing"
 
-	"supercluster/internal/testutil/need"
+	"supercluster/test/testutil/need"
 )
 
 // A short run of the whole: real servers, real power losses, real changed bytes.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"supercluster/chaos/tally"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"supercluster/chaos/drive"
 	"supercluster/chaos/load"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

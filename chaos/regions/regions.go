@@ -12,7 +12,7 @@ import (
 
 	"supercluster/chaos/tally"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // Scene loses a region twice, and cuts one off.

@@ -17,7 +17,7 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/load"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // drainSamples is how many responses in a row show where a proxy sends its traffic.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // addMesh starts sidecars of both engines, which all require mutual TLS. Each engine has a sidecar of the caller front, one of a service

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 const (

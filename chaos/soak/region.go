@@ -19,7 +19,7 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/lan"
 	"supercluster/client"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // region is one region with its clients.

@@ -17,7 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/load"
 	"supercluster/client"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // addRegistryProbes starts two instances of the services web and echo in each region, and adds the clients that look them up.

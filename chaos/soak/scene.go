@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"supercluster/chaos/tally"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // patience is how long the run waits for anything that must happen. It is generous, because the machine may be busy.

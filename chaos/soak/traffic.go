@@ -19,8 +19,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/clients/raw"
 	"supercluster/chaos/load"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 const shopHost = "shop.example"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // readings is how often goroutines and descriptors are counted at a quiet point. The lowest count is kept, because requests come and go.

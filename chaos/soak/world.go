@@ -21,7 +21,7 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/lan"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 var (

@@ -4,7 +4,7 @@ import (
 	"net"
 	"sync"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // proxy is the network without root: each UDP server of a site has a public socket here.

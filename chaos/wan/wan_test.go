@@ -15,8 +15,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) {

@@ -14,8 +14,8 @@ import (
 
 	"supercluster/client"
 	"supercluster/client/openfeature"
-	"supercluster/internal/testutil/fakeserver"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/fakeserver"
+	"supercluster/test/testutil/wait"
 )
 
 // The SDK starts a goroutine when it is imported, and another after each Shutdown.

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 type object = map[string]any

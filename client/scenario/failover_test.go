@@ -17,9 +17,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 // sharedAccess also allows the calls that must not fail over, so that only the failover rules stop them.

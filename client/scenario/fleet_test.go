@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // fleet is one driver for each library.

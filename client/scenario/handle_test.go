@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // handle is the same handle in every driver of a fleet. It records what the drivers should see and

@@ -12,7 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // longTTL, in milliseconds, exceeds patience, so that no wait of a scenario ends by an expiry.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // killedServers kills the leader, and then each node in turn, while transactions are written. Every

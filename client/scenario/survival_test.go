@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // startGroup starts three regions. The namespace prod survives the loss of one, and default does not.

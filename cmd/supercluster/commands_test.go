@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/testcli"
 )
 
 func TestCommands_HelpShowsOneDefault(t *testing.T) {
@@ -73,6 +73,6 @@ func TestCommands_MatchTheTestHelper(t *testing.T) {
 		return text.String()
 	}
 	if describeAll(tree()) != describeAll(testcli.Root(&cli.App{Getenv: func(string) string { return "" }})) {
-		t.Error("the commands differ: repeat the change of commands.go in internal/testutil/testcli/root.go")
+		t.Error("the commands differ: repeat the change of commands.go in test/testutil/testcli/root.go")
 	}
 }

@@ -9,9 +9,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testlog"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testlog"
+	"supercluster/test/testutil/wait"
 )
 
 // TestDev_LeavesNothingBehind runs dev in this process: after it ended no goroutine and no folder of it is left.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/testcli"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated part of docs/reference/cli.md")

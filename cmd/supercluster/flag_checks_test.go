@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/testcli"
 )
 
 // nowhere is an address without a server: a command line that passes the checks fails with exit code 6.

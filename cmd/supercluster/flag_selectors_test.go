@@ -11,7 +11,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/errtext"
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/testcli"
 )
 
 // checked runs the checks that precede a command, but not the command. It returns the warnings and the error.

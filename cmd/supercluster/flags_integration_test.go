@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/testcli"
 )
 
 // TestFlags_SpeakPlainly gives every flag of every command a value that it does not take.

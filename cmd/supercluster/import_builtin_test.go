@@ -13,13 +13,13 @@ import (
 	"supercluster/api/document"
 	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/fuzzing"
-	"supercluster/internal/testutil/testca"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/haproxy"
 	"supercluster/migrate/nginx"
 	"supercluster/proxy/standalone"
 	"supercluster/registry"
+	"supercluster/test/testutil/fuzzing"
+	"supercluster/test/testutil/testca"
 	"supercluster/xds/envoyconf"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testcli"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testcli"
 )
 
 func TestKindReference_EveryKindHasAPage(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/internal/servers"
-	"supercluster/internal/testutil/testcli"
 	"supercluster/node/config"
+	"supercluster/test/testutil/testcli"
 )
 
 func TestHelp_StartsWithExamples(t *testing.T) {

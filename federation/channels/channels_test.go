@@ -14,10 +14,10 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/progress"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testfederation"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testfederation"
 )
 
 var dc1, dc2 = [16]byte{1}, [16]byte{2}

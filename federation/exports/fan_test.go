@@ -11,9 +11,9 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/local"
-	"supercluster/internal/testutil/testfederation"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/testfederation"
 )
 
 // fan is a region whose channel many receivers pull. Nothing runs: the work of a change at the source is done step by step, without

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"testing"
 
-	"supercluster/internal/testutil/scale"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/scale"
 )
 
 // seeds returns the number of runs of the property test. 200 are enough to reach every event that it requires.

@@ -7,7 +7,7 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // Verifying reads everything that was imported, so one does it at a time, whoever asks; the others wait.

@@ -6,8 +6,8 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/local"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestRoutes(t *testing.T) {

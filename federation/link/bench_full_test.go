@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestThroughput_Connections measures in virtual time how the throughput grows with the number of connections on a path

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 // Region ids.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // hostAt returns a resolver that returns the same addresses for each host name.

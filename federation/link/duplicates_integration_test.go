@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // TestLag_Duplicates measures in virtual time how long messages take over a path that loses packets, sent once and sent

@@ -11,7 +11,7 @@ import (
 
 	"supercluster/federation/link/protocol"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func quantile(sorted []time.Duration, q float64) time.Duration {

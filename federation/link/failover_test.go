@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/wait"
 )
 
 // If the current server does not respond and another one of its region does, the link switches long before the idle

@@ -15,8 +15,8 @@ import (
 
 	"supercluster/federation/link/protocol"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testca"
 )
 
 // refuse dials a server once. It returns the error that the dialing end sees, and whether the server called Accept.

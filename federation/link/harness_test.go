@@ -11,7 +11,7 @@ import (
 
 	"github.com/quic-go/quic-go/testutils/simnet"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 // router is a simulated router that can lose, delay and reorder packets.

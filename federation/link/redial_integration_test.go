@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // A backlog on a lossy path is fetched over extra connections, which are closed afterwards.

@@ -12,10 +12,10 @@ import (
 
 	"supercluster/federation/link/protocol"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testlog"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testlog"
+	"supercluster/test/testutil/wait"
 )
 
 // testLink is a link of the region west to the region east.

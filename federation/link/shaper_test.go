@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"supercluster/federation/link/shaper"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // path has a rule of a shaper that a test can change.

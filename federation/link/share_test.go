@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestAttach_ServesItsOwnServerName(t *testing.T) {

@@ -16,10 +16,10 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testnode"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testnode"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/federation/local"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // Who waits for a region hears of it at once, and of one that left.

@@ -9,8 +9,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testfederation"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testfederation"
 )
 
 var (

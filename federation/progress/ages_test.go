@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // After a start a region is as old as all its channels, not as those that were answered for first.

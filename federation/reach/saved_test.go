@@ -12,7 +12,7 @@ import (
 	"supercluster/federation/liveness"
 	"supercluster/federation/local"
 	"supercluster/federation/progress"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestFrozen_OutlastsARestart(t *testing.T) {

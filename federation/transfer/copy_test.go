@@ -9,11 +9,11 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/keyring"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/testring"
 )
 
 // site is a store with its own keys.

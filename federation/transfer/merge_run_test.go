@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testring"
 )
 
 func trusted() Sender {

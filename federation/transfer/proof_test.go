@@ -9,10 +9,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/testring"
 )
 
 var (

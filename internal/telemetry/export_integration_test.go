@@ -10,8 +10,8 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
-	"supercluster/internal/testutil/testotlp"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testotlp"
+	"supercluster/test/testutil/wait"
 )
 
 // More than 4 MiB of one signal is split into requests that a collector accepts.

@@ -24,10 +24,10 @@ import (
 	logs "go.opentelemetry.io/proto/otlp/logs/v1"
 	metrics "go.opentelemetry.io/proto/otlp/metrics/v1"
 
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testotlp"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testotlp"
+	"supercluster/test/testutil/wait"
 )
 
 // exporting is a Telemetry whose export is running.

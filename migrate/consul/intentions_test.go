@@ -15,8 +15,8 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 // slowRegion takes a second for each write. It rejects the intentions of the source "rejected".

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/fuzzing"
+	"supercluster/test/testutil/fuzzing"
 )
 
 // Manifests are either rejected as invalid, or yield the verdicts and documents that importText checks.

@@ -15,8 +15,8 @@ import (
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
 	"supercluster/migrate/conversion"
+	"supercluster/test/testutil/testca"
 )
 
 const apiGroup = "gateway.networking.k8s.io"

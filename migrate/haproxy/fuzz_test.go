@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/fuzzing"
+	"supercluster/test/testutil/fuzzing"
 )
 
 // A configuration is either rejected as invalid, or yields verdicts and documents that can be applied.

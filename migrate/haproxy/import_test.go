@@ -13,8 +13,8 @@ import (
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/scale"
 	"supercluster/migrate/conversion"
+	"supercluster/test/testutil/scale"
 )
 
 func forBuiltin(o *conversion.Options) { o.Builtin = true }

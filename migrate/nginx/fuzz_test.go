@@ -7,8 +7,8 @@ import (
 
 	"supercluster/api/document"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/fuzzing"
 	"supercluster/migrate/conversion"
+	"supercluster/test/testutil/fuzzing"
 )
 
 // A configuration is either rejected as invalid, or yields verdicts and documents that can be applied.

@@ -13,8 +13,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/scale"
 	"supercluster/migrate/conversion"
+	"supercluster/test/testutil/scale"
 )
 
 type generator struct{ *rand.Rand }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"supercluster/internal/testutil/testvault"
+	"supercluster/test/testutil/testvault"
 )
 
 func TestACL_AgainstVault(t *testing.T) {

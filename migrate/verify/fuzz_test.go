@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/fuzzing"
+	"supercluster/test/testutil/fuzzing"
 )
 
 // No log line can plan another method, a request for a URL, or a second request within the first.

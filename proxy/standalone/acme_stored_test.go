@@ -12,10 +12,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/acmespec"
+	"supercluster/test/testutil/testca"
 )
 
 const testDirectory = "https://127.0.0.1:1/dir"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 func route(name, fields string) string { return "{kind: route, name: " + name + ", " + fields + "}" }

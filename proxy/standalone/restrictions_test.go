@@ -13,9 +13,9 @@ import (
 
 	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testca"
 )
 
 // servedDuring returns the description and the routes of each state through which a reload leads the proxy.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/tests3"
+	"supercluster/test/testutil/tests3"
 )
 
 // TestBucket_Faults disturbs the traffic with a real server. No failed upload gets a name.

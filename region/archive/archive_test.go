@@ -15,7 +15,7 @@ import (
 	"filippo.io/age"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/tests3"
+	"supercluster/test/testutil/tests3"
 )
 
 func must[T any](v T, err error) T {

@@ -12,7 +12,7 @@ import (
 	"filippo.io/age"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/tests3"
+	"supercluster/test/testutil/tests3"
 )
 
 func written(t *testing.T, text string) string {

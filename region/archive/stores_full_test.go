@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/tests3"
+	"supercluster/test/testutil/tests3"
 )
 
 // TestBucket_Stores gives one MinIO the host names of other stores. It checks the signatures, which

@@ -13,7 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/tests3"
+	"supercluster/test/testutil/tests3"
 )
 
 type roundTripFunc func(*http.Request) (*http.Response, error)

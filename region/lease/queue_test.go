@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // The first keep-alive waits for an expiry that fails, while the leader's clock runs.

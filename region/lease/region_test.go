@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/memregion"
 )
 
 // latency is the time that a write or a linearizable read takes.

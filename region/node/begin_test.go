@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // others are the members that n2 asks: what each says to one question after the other. The last word stays.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // Callers that all begin together, and call again at once, wait for little more than one round trip each time.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // Without a leader nothing is proposed: a write is still queued when its time is over, however that falls between two attempts

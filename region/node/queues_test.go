@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // importOf is an operation that is alone in its entry, with a record of so many bytes.

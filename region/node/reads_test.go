@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func newReadBench(t *testing.T, log *fakeLog) (*reads, *leaderCell) {

@@ -18,12 +18,12 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testnode"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testnode"
+	"supercluster/test/testutil/wait"
 )
 
 func must[T any](v T, err error) T {

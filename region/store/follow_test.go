@@ -14,8 +14,8 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/tasks/following"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
 )
 
 // witness checks what a follower is given: each revision of a shard once and in order, with the values that were

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testlog"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testlog"
+	"supercluster/test/testutil/wait"
 )
 
 func TestHello_Refuses(t *testing.T) {

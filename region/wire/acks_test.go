@@ -9,7 +9,7 @@ import (
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func ack(term, index uint64) pb.Message {

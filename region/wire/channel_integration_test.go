@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestLiveness_PartitionAndHeal(t *testing.T) {

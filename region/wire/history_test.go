@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/noderpc"
+	"supercluster/test/testutil/wait"
 )
 
 // namedHistory rejects nodes that tell another history.

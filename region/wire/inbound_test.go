@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 // silent holds many connections to an address on which it says nothing, and opens each again a moment after it was closed.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/wait"
 )
 
 func (n *node) memoCount() int {

@@ -21,12 +21,12 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testnode"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/live"
+	"supercluster/test/testutil/testnode"
+	"supercluster/test/testutil/wait"
 )
 
 var home = registry.NamespaceOf("", "")

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/test/testutil/wait"
 )
 
 func (n *node) awaitNoProblem(name string) {

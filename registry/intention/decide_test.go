@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/memregion"
 )
 
 // callers are SPIFFE IDs. In dc2, the tenant "shop" is linked to our "default", and its own "default" is a stranger.

@@ -19,10 +19,10 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/memregion"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 var otherRegion = [16]byte{2}

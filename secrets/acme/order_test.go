@@ -21,10 +21,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/security/signedhook"
-	"supercluster/internal/testutil/testacme"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testacme"
+	"supercluster/test/testutil/wait"
 )
 
 const challengeName = "_acme-challenge.shop.example."

@@ -11,11 +11,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testacme"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/acmespec"
+	"supercluster/test/testutil/testacme"
+	"supercluster/test/testutil/wait"
 )
 
 // rewind changes the status of a certificate as if time had passed.

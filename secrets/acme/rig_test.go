@@ -16,13 +16,13 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/memregion"
-	"supercluster/internal/testutil/testacme"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/acmespec"
 	"supercluster/secrets/envelope"
+	"supercluster/test/testutil/memregion"
+	"supercluster/test/testutil/testacme"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, testacme.Leak()) }

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/wait"
 )
 
 func (r *rig) applyMany(n int) {

@@ -19,7 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 // canary finds the private keys of an identity in text, in any form that a program would write by mistake.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 // forge issues a certificate as the issuer would, but for a change.

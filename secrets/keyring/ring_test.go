@@ -12,10 +12,10 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
 	"supercluster/secrets/keyring"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testring"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

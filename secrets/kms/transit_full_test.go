@@ -20,8 +20,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testvault"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testvault"
 )
 
 func TestTransit_RealVault(t *testing.T) {

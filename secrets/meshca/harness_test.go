@@ -17,10 +17,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
 	"supercluster/registry/workload"
 	"supercluster/secrets/keyring"
+	"supercluster/test/testutil/testring"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestInherit_RunningWorkloadsStayTrusted(t *testing.T) {

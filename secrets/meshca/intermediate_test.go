@@ -12,9 +12,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testring"
 )
 
 func keyDER(t *testing.T, key crypto.Signer) []byte {

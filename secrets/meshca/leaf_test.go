@@ -10,11 +10,11 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
 	"supercluster/registry/workload"
 	"supercluster/secrets/keyring"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testring"
 )
 
 func TestIssue_ValidSVIDWithinClockSkew(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testring"
 )
 
 func TestRotate_WaitsForProxiesNodesAndPeers(t *testing.T) {

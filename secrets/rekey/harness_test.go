@@ -13,12 +13,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/keyring"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testring"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -14,10 +14,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/keyring"
+	"supercluster/test/testutil/testring"
 )
 
 func fileKeys() keyring.Keys { return keyring.Keys{Key: testring.NewKey()} }

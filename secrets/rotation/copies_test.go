@@ -12,10 +12,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/wait"
 )
 
 type unreachableCopies struct{ noCopies }

@@ -19,10 +19,10 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testreceiver"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/testreceiver"
+	"supercluster/test/testutil/wait"
 )
 
 // issuer is an endpoint that keeps the installed passwords by rotation ID.

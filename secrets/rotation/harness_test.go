@@ -21,14 +21,14 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testnode"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/live"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/testnode"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

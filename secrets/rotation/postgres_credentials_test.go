@@ -10,9 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testpg"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/testpg"
 )
 
 // rotateWarned rotates the secret db, and requires warnings with some texts.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testpg"
+	"supercluster/test/testutil/testpg"
 )
 
 func TestPostgres(t *testing.T) {

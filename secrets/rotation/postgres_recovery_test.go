@@ -13,10 +13,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/wait"
 )
 
 // prunedVersions finds the logins of versions that are gone, or that a restored backup never had.

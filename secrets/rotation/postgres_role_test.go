@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"supercluster/internal/testutil/testpg"
+	"supercluster/test/testutil/testpg"
 )
 
 // results returns what each of some statements gives in a new session: its first column, or its SQLSTATE.

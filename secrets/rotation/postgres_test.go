@@ -20,10 +20,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testpg"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/testpg"
+	"supercluster/test/testutil/wait"
 )
 
 const adminPassword = "canary-admin-password"

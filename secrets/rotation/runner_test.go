@@ -15,11 +15,11 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
+	"supercluster/test/testutil/wait"
 )
 
 func TestRotate_Password(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/memregion"
-	"supercluster/internal/testutil/testlog"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/memregion"
+	"supercluster/test/testutil/testlog"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/registry/secretspec"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/memregion"
 )
 
 // modelSecret is the specification of the versions of one secret. Version n is at index n-1.

@@ -14,10 +14,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestValues_AreKeptExactlyAndNeverProposedInClear(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 var now = time.Now().UTC().Truncate(time.Second)

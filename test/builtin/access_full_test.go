@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestFiles_LoginsAndRuleSets(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/test/testutil/wait"
 )
 
 const requireKey = "{kind: access, name: site, target: {kind: route, name: site}, api_key: {}}"

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testacme"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/acmespec"
+	"supercluster/test/testutil/testacme"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 // listenerGateway returns a gateway whose https listener has some settings. ACME stands for those of the test's CA.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 func TestAdmin_IsNoBackend(t *testing.T) {

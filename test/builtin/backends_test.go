@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // A host name in the same service makes it a cluster that the proxy resolves.

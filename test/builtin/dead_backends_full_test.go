@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 func TestDeadBackends_OneOfManyIsEnough(t *testing.T) {

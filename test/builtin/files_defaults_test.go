@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 func (r *rig) loneGateway() string {

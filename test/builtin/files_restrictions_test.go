@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 // reloadHides makes a change, and repeats a request until it has been applied. No response may be that of respond("private").

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 const changed = " changed\n"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // The role proxy is enough to report events, and no other process runs.

@@ -23,10 +23,10 @@ import (
 
 	"golang.org/x/net/websocket"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 const (

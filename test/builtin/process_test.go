@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // sockets returns the rows of some tables in /proc/net that belong to a process.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 const operator = "--cert ops.pem --key ops.key "

@@ -18,10 +18,10 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testacme"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testacme"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, testacme.Leak()) }

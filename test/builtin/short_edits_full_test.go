@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestShort_EditsOfCheckedRoutesFailNoRequest(t *testing.T) {

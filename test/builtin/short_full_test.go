@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 func shortRoute(name, more string, to ...any) string {

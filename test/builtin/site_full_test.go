@@ -14,10 +14,10 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/netns"
-	"supercluster/internal/testutil/testacme"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/netns"
+	"supercluster/test/testutil/testacme"
+	"supercluster/test/testutil/wait"
 )
 
 // isolated reports whether the test has a network namespace of its own. If not, it runs the test again in one.

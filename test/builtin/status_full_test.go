@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 func TestRegion_StatusNamesWhatTheProxyLacks(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 const notReloaded = "not reloaded"

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // deploy/test covers upgrades, which need systemd.

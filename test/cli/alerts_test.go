@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/need"
+	"supercluster/test/testutil/need"
 )
 
 // TestAlerts has Prometheus' own tool check docs/alerts.yaml and play series to its rules.

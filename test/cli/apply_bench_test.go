@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/wait"
 )
 
 // BenchmarkApply_ServerCPU applies 300 and 3,000 routes, each with a limit, to new servers. It reports

@@ -6,7 +6,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 // cmdCerts writes a CA and certificates for the roles of the tests, valid for 127.0.0.1 too, and those that are named with

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testcli"
 )
 
 func TestDemo_RestartKeepsChanges(t *testing.T) {

@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/wait"
 )
 
 // demoRun is a running `supercluster dev --demo`.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testcli"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testcli"
 )
 
 // TestKindReference_Examples runs the CLI against one server.

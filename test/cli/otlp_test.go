@@ -9,9 +9,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testotlp"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testotlp"
+	"supercluster/test/testutil/wait"
 )
 
 // TestOTLP runs two nodes and an Envoy that is connected to the node that does not take the writes.

@@ -21,11 +21,11 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/wait"
 	"supercluster/node/devmode"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/wait"
 )
 
 // sidecarRig is a development server, and the commands that use it.

@@ -11,8 +11,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testcli"
 )
 
 func TestPrune_Runs(t *testing.T) {

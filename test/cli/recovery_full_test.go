@@ -9,9 +9,9 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/tests3"
-	"supercluster/internal/testutil/testvault"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/tests3"
+	"supercluster/test/testutil/testvault"
 )
 
 // TestBackup_Page runs every other command of docs/operations/backup.md with three servers, a peer and a real S3 server.

@@ -22,12 +22,12 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testlog"
-	"supercluster/internal/testutil/wait"
 	"supercluster/secrets/tlsfiles"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testlog"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) { testcli.Main(m) }

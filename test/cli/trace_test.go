@@ -7,9 +7,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testotlp"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testotlp"
+	"supercluster/test/testutil/wait"
 )
 
 // TestTrace_AWriteIsOneTraceFromAPIToView runs dev with a collector. The spans arrive at the latest when it stops.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testcli"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testcli"
 )
 
 // TestUndo_EveryKind deletes the examples of all kinds that have a history in each way, and brings them back.

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/testutil/testcli"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testcli"
 )
 
 // cmdVerbs lists, gets and deletes the example of every kind with the command of that kind.

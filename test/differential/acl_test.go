@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/scale"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/scale"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // pair sends each request to both servers.

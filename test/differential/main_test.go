@@ -16,9 +16,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/scale"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/scale"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 // scenario has the processes of a test that needs no Consul.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 // `make run` works from a clean clone: it builds, serves on the default ports, says where and what to type next, and Ctrl-C ends it

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func init() { onBothEngines = append(onBothEngines, TestTraffic_KernelDetectsDeadPeers) }

@@ -26,8 +26,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 // Envoy and `supercluster auth` judge tokens alike, and an issuer's faults end as the documentation says.

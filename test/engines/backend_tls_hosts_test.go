@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 func TestEnvoy_BackendTLSAcceptsTheHostName(t *testing.T) {

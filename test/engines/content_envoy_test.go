@@ -12,8 +12,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
 

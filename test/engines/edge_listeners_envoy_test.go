@@ -14,7 +14,7 @@ import (
 	"github.com/quic-go/quic-go/http3"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestEnvoy_EdgeListeners(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/scale"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/test/testutil/scale"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

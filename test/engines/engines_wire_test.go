@@ -23,7 +23,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/testxds"
 )
 
 // This file has the clients and backends of the differential test. They avoid net/http where that would

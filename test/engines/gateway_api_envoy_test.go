@@ -14,7 +14,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // explicitRig is a gateway with explicit_routes. Its HTTP listeners are l0 and l1, and l2 has separate_hosts.

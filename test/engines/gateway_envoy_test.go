@@ -24,9 +24,9 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

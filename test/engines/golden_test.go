@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testxds"
 )
 
 // staticConfig returns an Envoy bootstrap with static resources.

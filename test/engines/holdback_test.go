@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // An Envoy rejects the new routes of a host. A second one that starts afterwards serves the host as before, and both take the next version.

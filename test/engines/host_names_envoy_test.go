@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
 )
 

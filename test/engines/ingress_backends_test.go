@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 func TestEnvoy_IngressConnections(t *testing.T) {

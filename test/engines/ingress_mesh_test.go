@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/migrate/kubernetes/gatewayapi"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds"
 )
 

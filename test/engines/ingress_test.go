@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testxds"
 )
 
 func list(values ...string) []string { return values }

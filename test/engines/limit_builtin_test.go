@@ -13,8 +13,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 func builtinBeside(t *testing.T, server string) *envoy {

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/limits"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds"
 	"supercluster/xds/resources"
 )

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds"
 	"supercluster/xds/ir"
 )

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"

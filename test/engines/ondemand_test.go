@@ -6,7 +6,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

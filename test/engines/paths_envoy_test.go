@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"supercluster/auth"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 	"supercluster/waf"
 	"supercluster/xds/resources"
 )

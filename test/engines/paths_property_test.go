@@ -23,10 +23,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/scale"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/test/testutil/scale"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 	"supercluster/waf/rules"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"

@@ -3,8 +3,8 @@ package engines
 import (
 	"testing"
 
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 func TestEnvoy_FailsOverBetweenRegions(t *testing.T) {

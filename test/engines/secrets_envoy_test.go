@@ -12,8 +12,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds"
 	"supercluster/xds/resources"
 )

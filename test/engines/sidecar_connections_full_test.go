@@ -10,8 +10,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

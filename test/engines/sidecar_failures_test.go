@@ -10,8 +10,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/intention"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds"
 	"supercluster/xds/resources"
 )

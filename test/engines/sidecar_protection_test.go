@@ -14,11 +14,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 // serveTCP starts the service db, whose application is a greeter. It returns the address of the sidecar port.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/intention"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

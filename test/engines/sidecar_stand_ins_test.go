@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/intention"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

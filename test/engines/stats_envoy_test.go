@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // Edges of one namespace count what their own level says, and route and retry alike.

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 // instances registers instances of a service that respond with its name and their number.

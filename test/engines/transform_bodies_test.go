@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 // A body of unknown length reaches the service with its length, is retried although it exceeds 1 MiB, and is mirrored.

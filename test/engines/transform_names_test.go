@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // odd are parts of names that would mean something in JSON, in Lua or in the path of a field.

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
 

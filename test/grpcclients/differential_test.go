@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 // The parts of generated routes, policies and calls. They overlap, so that the order of routes matters.

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // serversName is the one name of all servers.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // The last instance of a service leaves for two seconds. Every client finds it again, also by a bootstrap that does not tell it

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // localPeers lets two releases in one cluster federate.

@@ -15,9 +15,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testacme"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testacme"
+	"supercluster/test/testutil/wait"
 )
 
 const (

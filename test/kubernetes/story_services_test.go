@@ -13,9 +13,9 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testacme"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testacme"
 )
 
 // publicCA stands for Let's Encrypt. Pods can reach it, and its validations go to the gateways in turn.

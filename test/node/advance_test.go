@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/testreceiver"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/testreceiver"
+	"supercluster/test/testutil/wait"
 )
 
 // testAdvance raises the revision, which makes a commit without events and a gap. Every consumer of

@@ -19,10 +19,10 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testcli"
 	"supercluster/region/backup"
 	"supercluster/secrets/ca"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testcli"
 )
 
 // TestCanary_KeysStayInTheirFiles runs dev twice with a folder, writes something, and looks for the private keys of

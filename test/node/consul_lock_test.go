@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/wait"
 )
 
 // lockRegion is a region of three processes whose Consul API a test uses.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/node/devmode"
+	"supercluster/test/testutil/wait"
 )
 
 func TestRegions_ConsulCatalog(t *testing.T) {

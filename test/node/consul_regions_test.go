@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/node/devmode"
+	"supercluster/test/testutil/wait"
 )
 
 // catalogResponse is a response of a region's Consul API.

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestFailover_SharesAndResidency(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 	grpcxds "google.golang.org/grpc/xds"
 
 	library "supercluster/client"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // regionCaller makes one call to the service web, and returns the region that it reached, or "".

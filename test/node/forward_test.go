@@ -14,8 +14,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/wait"
 )
 
 // regionClient is what a client of one region has.

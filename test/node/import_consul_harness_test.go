@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
 	"supercluster/migrate/consul"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 const consulRootToken = "CANARY-root"

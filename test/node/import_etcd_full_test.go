@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
 // TestThirdParty_ImportEtcd runs the scenarios against etcd 3.4, and against bench/peer/etcd, which it builds

@@ -17,10 +17,10 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	sdk "supercluster/client"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
 	"supercluster/migrate/etcd"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
 )
 
 // importRegion is a region that is imported into. Its helpers use one namespace.

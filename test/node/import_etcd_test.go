@@ -16,9 +16,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/migrate/etcd"
 	"supercluster/secrets/tlsfiles"
+	"supercluster/test/testutil/wait"
 )
 
 const importFixture = "../../migrate/etcd/testdata/3.4.16.db"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/testcli"
 )
 
 // importsPlain runs an import without --logins-to, whose output must have a text.

@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testoidc"
-	"supercluster/internal/testutil/testvault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/migrate/vault"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testoidc"
+	"supercluster/test/testutil/testvault"
+	"supercluster/test/testutil/wait"
 )
 
 // vaultMove imports from its own Vault 1.21 into its own namespace.

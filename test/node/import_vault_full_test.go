@@ -5,7 +5,7 @@ package node
 import (
 	"testing"
 
-	"supercluster/internal/testutil/testvault"
+	"supercluster/test/testutil/testvault"
 )
 
 func TestImportVault(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // testBlockedMount checks that no secret of a mount is ever in secret/.

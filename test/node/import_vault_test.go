@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"supercluster/internal/testutil/testvault"
 	"supercluster/migrate/vault"
+	"supercluster/test/testutil/testvault"
 )
 
 // vaultImport imports from a real Vault. Every value in it contains CANARY or is a number.

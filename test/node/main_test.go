@@ -5,9 +5,9 @@ import (
 	"sync"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testlog"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testlog"
 )
 
 func TestMain(m *testing.M) { testcli.Main(m) }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // The caller is in dc1. The mesh gateways and the other sidecars are in dc2.

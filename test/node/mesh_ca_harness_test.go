@@ -24,9 +24,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
 	"supercluster/node/devmode"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 // startCASites runs regions whose workload certificates have a lifetime.

@@ -18,12 +18,12 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/wait"
 	"supercluster/node/devmode"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/wait"
 )
 
 // meshRegion runs commands and Envoys in one of several regions.

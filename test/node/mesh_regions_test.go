@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"supercluster/internal/testutil/testdev"
+	"supercluster/test/testutil/testdev"
 )
 
 // twoMeshes are two regions. The caller web in dc1 has no local instances to call.

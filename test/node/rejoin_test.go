@@ -20,12 +20,12 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/wait"
 	"supercluster/node"
 	"supercluster/node/config"
 	"supercluster/node/devmode"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/wait"
 )
 
 // wipeDevRegion deletes all that a region of dev has, except its identity.

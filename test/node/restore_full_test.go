@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"supercluster/chaos/disk"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/tests3"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/tests3"
+	"supercluster/test/testutil/wait"
 )
 
 // TestRestore_Cost measures each way of backing up with RESTORE_RECORDS records (100,000) and with a tenth. It compares processor time, which other

@@ -10,8 +10,8 @@ import (
 
 	"supercluster/federation/adoption"
 	"supercluster/federation/transfer"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/wait"
 )
 
 // abandonRetirement ends the freeze, and waits until the region has finished its withdrawal.

@@ -16,13 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/testotlp"
-	"supercluster/internal/testutil/testreceiver"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/testotlp"
+	"supercluster/test/testutil/testreceiver"
+	"supercluster/test/testutil/wait"
 )
 
 // canaryRun uses secrets in three regions, and collects everything that must not contain their values.

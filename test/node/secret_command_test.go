@@ -10,8 +10,8 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"supercluster/internal/testutil/testcli"
 	"supercluster/registry/secretspec"
+	"supercluster/test/testutil/testcli"
 )
 
 // secretCLI runs commands in this process against one server.

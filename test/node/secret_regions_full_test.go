@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/need"
 	"supercluster/region/record"
+	"supercluster/test/testutil/need"
 )
 
 // TestSecretRegions_Relay sends secrets from dc1 to dc3, which can only reach each other through dc2.

@@ -13,12 +13,12 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/wait"
 	"supercluster/node/devmode"
 	"supercluster/region/record"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/wait"
 )
 
 // secretSite is one of several regions, with the clients and the namespace that a test uses.

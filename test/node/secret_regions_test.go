@@ -17,10 +17,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	regionstate "supercluster/region/state"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/wait"
 )
 
 // replicaCanary starts every value that these tests replicate.

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testreceiver"
 	"supercluster/region/record"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testreceiver"
 )
 
 // restoreFrom replaces the data of the region with a backup, and returns the output of the command.

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
 )
 
 func openPseudoTerminal(t *testing.T) (outer, inner *os.File) {

@@ -26,10 +26,10 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/need"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/need"
 )
 
 const (

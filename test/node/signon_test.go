@@ -30,8 +30,8 @@ import (
 	"supercluster/api/status"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testoidc"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testoidc"
 )
 
 // terminal runs client commands with its own home directory and environment.

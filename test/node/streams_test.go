@@ -21,8 +21,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testcli"
 	"supercluster/limits/rule"
+	"supercluster/test/testutil/testcli"
 	"supercluster/xds/resources"
 )
 

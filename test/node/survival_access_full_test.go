@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // useAll uses a token in all regions until the returned function is called. It must have its permissions all the time.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/wait"
 )
 
 // startAccessRegions starts regions that accept each other's shared access, with the default ceiling.

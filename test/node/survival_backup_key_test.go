@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/testcli"
 )
 
 func TestSurvival_BackupOfStoppedReplicaChecksTheKey(t *testing.T) {

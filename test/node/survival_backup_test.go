@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/testcli"
 	server "supercluster/node"
 	"supercluster/region"
+	"supercluster/test/testutil/testcli"
 )
 
 // groupBackup runs `backup create --group`, and returns the file.

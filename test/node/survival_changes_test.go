@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testdev"
 	server "supercluster/node"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testdev"
 )
 
 const enableProd = "namespace federate prod --survive region"

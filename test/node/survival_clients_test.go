@@ -17,8 +17,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	library "supercluster/client"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/wait"
 )
 
 // mutingRelay forwards connections to a server. While it is muted, it still accepts them, but loses the responses.

@@ -18,9 +18,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"supercluster/internal/testutil/testreceiver"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
+	"supercluster/test/testutil/testreceiver"
+	"supercluster/test/testutil/wait"
 )
 
 // writeUntilStopped adds keys and secrets through a region. Its result stops that, and requires each acknowledged one in a region.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testdev"
+	"supercluster/test/testutil/testdev"
 )
 
 const replaceDC1 = changeMembers + "--regions dc2,dc4 --witness dc3"

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testdev"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testdev"
 )
 
 const disableSurvival = "namespace federate default --survive node --home dc1"

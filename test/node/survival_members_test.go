@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/wait"
 )
 
 const changeMembers = "namespace federate default --survive region "

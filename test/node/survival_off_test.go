@@ -16,8 +16,8 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/test/testutil/wait"
 )
 
 func TestSurvival_OutdatedDocumentsChangeNothing(t *testing.T) {

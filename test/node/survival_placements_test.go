@@ -9,8 +9,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
+	"supercluster/test/testutil/wait"
 )
 
 // checkInput runs a command, and reports an error unless it has the exit status and its output has the text.

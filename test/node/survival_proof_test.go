@@ -24,8 +24,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	grpcxds "google.golang.org/grpc/xds"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/wait"
 )
 
 // sighting returns what a client has of the last write.

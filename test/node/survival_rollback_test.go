@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/wait"
 	server "supercluster/node"
 	"supercluster/region"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/wait"
 )
 
 const lostWrites = "survival-lost-writes"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testxds"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testxds"
+	"supercluster/test/testutil/wait"
 )
 
 // accessPolicy allows one method for the route `all`.

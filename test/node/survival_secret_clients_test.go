@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestSurvival_SecretsFailOver(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/wait"
 )
 
 const enableSurvival = "namespace federate default --home dc1 --survive region --regions dc1,dc2 --witness dc3"

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // kubernetes is a running kube-apiserver.

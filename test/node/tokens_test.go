@@ -18,10 +18,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/wait"
 )
 
 // plainNode is `supercluster server` without TLS, in this process. seen collects its debug log, its

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testotlp"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testotlp"
+	"supercluster/test/testutil/wait"
 )
 
 // TestTrace_AWriteIsOneTraceAcrossRegions: what a client writes in one region is one trace to the views of all. So is a

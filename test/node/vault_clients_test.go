@@ -14,9 +14,9 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testvault"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testvault"
 )
 
 func (d *vaultDev) testGoClient(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testpg"
-	"supercluster/internal/testutil/testvault"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testpg"
+	"supercluster/test/testutil/testvault"
+	"supercluster/test/testutil/wait"
 )
 
 // TestVaultDatabase_Settings runs the same cases against Vault and SuperCluster, and then those that only SuperCluster passes.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/scale"
-	"supercluster/internal/testutil/testvault"
+	"supercluster/test/testutil/scale"
+	"supercluster/test/testutil/testvault"
 )
 
 // testAgainstVault sends the same random requests to Vault and to us, and compares the responses.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testoidc"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testoidc"
 )
 
 // usualAdminPolicy has the rules that Vault's tutorial on policies gives an administrator.

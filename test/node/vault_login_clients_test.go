@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testoidc"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testoidc"
+	"supercluster/test/testutil/wait"
 )
 
 func fileWith(t *testing.T, text string) string {

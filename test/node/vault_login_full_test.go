@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // SUPERCLUSTER_VAULT_LOGINS sets the number of logins. The test waits for a sweep, which runs once a minute.

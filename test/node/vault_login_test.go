@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testoidc"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testoidc"
+	"supercluster/test/testutil/wait"
 )
 
 func TestVaultLogins(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testvault"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testvault"
 )
 
 func TestVaultEngines(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/testvault"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/testvault"
+	"supercluster/test/testutil/wait"
 )
 
 func TestVaultMounts_VaultHasTheSameResults(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/scale"
-	"supercluster/internal/testutil/testvault"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/scale"
+	"supercluster/test/testutil/testvault"
+	"supercluster/test/testutil/wait"
 )
 
 // TestVaultLogins_AgainstVault uses Vault 1.21 as a peer, as the source of an import, and as a client.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestThirdParty_VaultEngines(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/scale"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testdev"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/scale"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/wait"
 )
 
 func (d *vaultDev) testAdministratorAgainst(t *testing.T, peer vaultEndpoint) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func vaultRule(path string, capabilities ...string) string {

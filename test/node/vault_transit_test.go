@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/wait"
 )
 
 // canary64 is CANARY in base64.

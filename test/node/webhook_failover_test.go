@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testreceiver"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testreceiver"
+	"supercluster/test/testutil/wait"
 )
 
 // useSecretsKey gives the servers that a test starts a secrets.key.

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testcli"
-	"supercluster/internal/testutil/testreceiver"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testreceiver"
+	"supercluster/test/testutil/wait"
 )
 
 // webhookCLI runs commands against one server.

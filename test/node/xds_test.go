@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/testcli"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testcli"
 	"supercluster/xds/resources"
 )
 

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
 // apiServer is a running kube-apiserver and its administrator.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testoidc"
+	"supercluster/test/testutil/testoidc"
 )
 
 func TestThirdParty_OpenTofuConsul(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // The roles that docs/guides/consul-clients.md and the guide for Patroni recommend.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // consulSource is a real Consul server with ACLs. Its instance i of each service is on the node `node-i`.

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // etcdServer is a cluster of real etcd processes.

@@ -11,8 +11,8 @@ import (
 
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/wait"
 )
 
 // groupOfServers has regions with several servers, of which eu, us and the witness ap store the namespace `default`.

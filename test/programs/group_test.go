@@ -18,9 +18,9 @@ import (
 
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
 // groupSession is the test of a program in a namespace that survives its region. Each region has one server and a network of its

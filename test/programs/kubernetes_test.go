@@ -11,7 +11,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // The tenants of the two Kubernetes clusters. Both store the same keys.

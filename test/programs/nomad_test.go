@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testpg"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testpg"
 )
 
 // TestThirdParty_Nomad has a region of its own, because Nomad's default settings select the default tenant.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testpg"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testpg"
 )
 
 const patroniTTL = 20 * time.Second // the lowest that Patroni accepts

@@ -13,8 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // patience limits every wait. It is long because the machine may be busy.

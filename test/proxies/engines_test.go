@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 // engine is a value of --engine. Envoy is configured by the shared region, and the built-in proxy by the imported files.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 const haproxyStatistics = `

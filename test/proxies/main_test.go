@@ -15,8 +15,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 // patience bounds each wait for something that must happen.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"supercluster/internal/testutil/need"
+	"supercluster/test/testutil/need"
 )
 
 const nginxRules = `

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/need"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/haproxy"
 	"supercluster/migrate/nginx"
+	"supercluster/test/testutil/need"
 )
 
 // Each table maps a comment in a configuration to the directives that replace it, one at a time.

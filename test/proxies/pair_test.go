@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
 // scenario is a configuration of NGINX or HAProxy. These placeholders are replaced in it, in its files

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/scale"
+	"supercluster/test/testutil/scale"
 )
 
 // body is sent in pieces, and each of its bytes depends on its offset.

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"text/template"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
 // acceptedDifferences has the reasons why the built-in proxy differs from both NGINX and HAProxy, by the name of an

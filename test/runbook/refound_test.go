@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
+	"supercluster/test/testutil/procs"
 )
 
 const refounding = "founding it again"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 func TestAgent_FollowsEntriesAndFlags(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // consulCall returns the body of a response with status 200, or an empty string.

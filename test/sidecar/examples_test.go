@@ -20,9 +20,9 @@ import (
 
 	"supercluster/agent"
 	"supercluster/agent/data"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testsource"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testsource"
 )
 
 // The examples in deploy/agent, unmodified, route requests while instances come and go.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 func init() { enginePairs = append(enginePairs, engines{builtin, envoy}, engines{envoy, builtin}) }

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 const envoy, builtin = "envoy", "builtin"

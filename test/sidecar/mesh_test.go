@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 func showRequest(w http.ResponseWriter, r *http.Request) {

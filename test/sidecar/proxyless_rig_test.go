@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/xds"
 
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // spawn starts a program whose output is appended to the file "output".

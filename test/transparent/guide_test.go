@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/netns"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/netns"
 )
 
 // hostGuide runs the named blocks of the guide. It starts the commands of the units without systemd.

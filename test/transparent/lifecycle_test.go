@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"supercluster/internal/testutil/netns"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/netns"
+	"supercluster/test/testutil/wait"
 )
 
 // The sidecar goes through the life of a pod that starts before the controller has written its records.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/netns"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/netns"
 	"supercluster/xds/redirect"
 )
 

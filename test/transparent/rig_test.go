@@ -19,11 +19,11 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/netns"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/netns"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 const (

@@ -59,7 +59,7 @@ export class Region extends Server {
 
   private async startProvider(): Promise<string> {
     const program = join(dirname(binary), "testprovider");
-    const build = ["build", "-ldflags=-w", "-o", program, "./internal/testutil/testprovider"];
+    const build = ["build", "-ldflags=-w", "-o", program, "./test/testutil/testprovider"];
     await promisify(execFile)("go", build, { cwd: dirname(dirname(binary)) });
     const provider = spawn(program, [this.url("callback")], { cwd: this.dir, stdio: ["ignore", "pipe", "ignore"] });
     this.provider = provider;

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/scale"
+	"supercluster/test/testutil/scale"
 )
 
 // ForSeeds runs a test with one seed, or with as many as SUPERCLUSTER_SEED_SCALE specifies.

@@ -26,7 +26,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/telemetry"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/envoystats"
 )
 

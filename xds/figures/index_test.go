@@ -11,7 +11,7 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 	"supercluster/xds/envoystats"
 )
 

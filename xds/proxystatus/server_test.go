@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

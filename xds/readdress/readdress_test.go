@@ -10,11 +10,11 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testnode"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testnode"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/addressing"
 )
 

@@ -14,10 +14,10 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/memregion"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -18,11 +18,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/memregion"
 )
 
 const allow, deny, audit = intention.Allow, intention.Deny, intention.Audit

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/api/consul/wire"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

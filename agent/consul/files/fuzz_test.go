@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/testutil/fuzzing"
+	"supercluster/test/testutil/fuzzing"
 )
 
 // Every problem names its file and line, and an accepted definition can be sent to a server.

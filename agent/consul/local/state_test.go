@@ -15,7 +15,7 @@ import (
 	"supercluster/api/consul/agentapi"
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -3,7 +3,7 @@ package filter
 import (
 	"testing"
 
-	"supercluster/internal/testutil/fuzzing"
+	"supercluster/test/testutil/fuzzing"
 )
 
 // A valid expression keeps its meaning as a part of a larger one.

@@ -23,7 +23,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/protocol/batch"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

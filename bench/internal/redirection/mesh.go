@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/testutil/netns"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/netns"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 const (

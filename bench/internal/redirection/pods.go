@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"supercluster/bench/internal/proctree"
-	"supercluster/internal/testutil/netns"
+	"supercluster/test/testutil/netns"
 )
 
 const (

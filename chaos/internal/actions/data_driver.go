@@ -17,10 +17,10 @@ import (
 	"supercluster/api/status"
 	"supercluster/chaos/fleet"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/operator"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
+	"supercluster/test/testutil/operator"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // dataDriver implements operator.DataDriver for regions of one server.

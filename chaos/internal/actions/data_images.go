@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/operator"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/operator"
+	"supercluster/test/testutil/wait"
 )
 
 func (d *dataDriver) image(s *site, name string) string {

@@ -21,7 +21,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/operator"
+	"supercluster/test/testutil/operator"
 )
 
 // errNotFound is the response 404 of an HTTP API.

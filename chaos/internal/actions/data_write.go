@@ -14,8 +14,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/operator"
 	"supercluster/registry"
+	"supercluster/test/testutil/operator"
 )
 
 // otherKeys is more than the writes of a few updates, which raise the revisions of all stores alike.

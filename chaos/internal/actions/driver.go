@@ -24,9 +24,9 @@ import (
 	"supercluster/chaos/wan"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/operator"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/operator"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 var sessionToken = regexp.MustCompile(`"session_token":\s*"([^"]+)"`)

@@ -9,7 +9,7 @@ import (
 	"supercluster/chaos/disk"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/operator"
+	"supercluster/test/testutil/operator"
 )
 
 const (

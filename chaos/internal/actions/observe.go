@@ -10,7 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/operator"
+	"supercluster/test/testutil/operator"
 )
 
 func linearizable() *pb.ReadOptions {

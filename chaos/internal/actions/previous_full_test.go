@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/operator"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/operator"
 )
 
 // Release 0.5.0 has two faults that lose data. A change of the generator may require other seeds.

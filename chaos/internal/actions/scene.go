@@ -18,8 +18,8 @@ import (
 
 	"supercluster/chaos/disk"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/operator"
 	"supercluster/region/record"
+	"supercluster/test/testutil/operator"
 )
 
 // seedLimit bounds one seed, which usually takes a few minutes.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/testutil/operator"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/operator"
+	"supercluster/test/testutil/procs"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"supercluster/chaos/internal/remote"
 	"supercluster/chaos/schedule"
 	"supercluster/chaos/wan"
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // healthy is a line between two regions without a fault.

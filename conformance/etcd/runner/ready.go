@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/tests/v3/framework/config"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // await waits until the node is ready and its etcd listener is healthy.

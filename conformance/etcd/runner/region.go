@@ -20,7 +20,7 @@ import (
 	"go.etcd.io/etcd/tests/v3/framework/interfaces"
 	"go.uber.org/zap"
 
-	"supercluster/internal/testutil/procs"
+	"supercluster/test/testutil/procs"
 )
 
 // operator is the name in the client certificate of a region with TLS.

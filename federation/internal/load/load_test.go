@@ -14,10 +14,10 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
 )
 
 var web = registry.ServiceOf("", "", "web")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/scale"
+	"supercluster/test/testutil/scale"
 )
 
 func TestProperty_Protocol(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"supercluster/federation/link"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testca"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

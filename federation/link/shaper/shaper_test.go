@@ -8,7 +8,7 @@ import (
 
 	"github.com/quic-go/quic-go/testutils/simnet"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestSocket_Order(t *testing.T) {

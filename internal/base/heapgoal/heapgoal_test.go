@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestSleep(t *testing.T) {

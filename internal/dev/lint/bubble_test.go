@@ -9,7 +9,7 @@ import (
 func TestBubbles(t *testing.T) {
 	tr, _ := loadAll(t)
 	for _, f := range tr.files {
-		if f.pkg == "internal/testutil/bubble" {
+		if f.pkg == "test/testutil/bubble" {
 			continue
 		}
 		for _, pos := range calls(f.ast, "synctest", "Test") {

@@ -21,7 +21,7 @@ func TestJudge(t *testing.T) {
 		{"federation/imports", module + "federation/heal", "stands below it"},
 		{"region/state", "github.com/spf13/cobra", "floor 0 may not import"},
 		{"cmd/supercluster", module + "api/server", ""},
-		{"cmd/supercluster", module + "internal/testutil/testca", "stands below it"},
+		{"cmd/supercluster", module + "test/testutil/testca", "stands below it"},
 	}
 	for _, tt := range tests {
 		from, ok := fl.of(tt.pkg)

@@ -40,7 +40,7 @@ func TestLeaks_AreLookedFor(t *testing.T) {
 
 // starts says what in a file starts a goroutine or a process, or "".
 func starts(f *ast.File) (what string) {
-	for _, path := range []string{"os/exec", module + "internal/testutil/procs"} {
+	for _, path := range []string{"os/exec", module + "test/testutil/procs"} {
 		if slices.Contains(imports(f), path) {
 			return "an import of " + path
 		}

@@ -69,7 +69,7 @@ func TestMechanisms_HaveOneVersion(t *testing.T) {
 
 // stateMachineUsers are the packages that can call the state machine directly.
 var stateMachineUsers = []string{
-	"internal/testutil/memregion",
+	"test/testutil/memregion",
 	"region", "region/state", "region/store", // test the state machine and its storage
 	"registry",        // memregion imports it
 	"federation/feed", // disables rules of the state machine, to show that they are necessary
@@ -89,7 +89,7 @@ func TestMechanisms_TestsShareOneRegion(t *testing.T) {
 		}
 	}
 	for _, pkg := range difference(callers, stateMachineUsers) {
-		t.Errorf("%s: use internal/testutil/memregion instead of state.Apply", pkg)
+		t.Errorf("%s: use test/testutil/memregion instead of state.Apply", pkg)
 	}
 	for _, pkg := range difference(stateMachineUsers, callers) {
 		t.Errorf("%s no longer needs its exception from memregion", pkg)

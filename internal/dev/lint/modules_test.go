@@ -18,7 +18,7 @@ var releasePlatforms = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "d
 // Many test binaries include these packages, and would take longer to link with Raft and the storage engine.
 func TestModules_SharedPackagesOmitRaft(t *testing.T) {
 	loadAll(t) // so that the test cache sees the sources
-	for _, pkg := range []string{"api/core", "internal/testutil/memregion"} {
+	for _, pkg := range []string{"api/core", "test/testutil/memregion"} {
 		for _, path := range linkedModules(t, pkg) {
 			if strings.Contains(path, "lni/dragonboat") || strings.Contains(path, "cockroachdb/pebble") {
 				t.Errorf("%s links %s: import region/regioninfo instead of region", pkg, path)

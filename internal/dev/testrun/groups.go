@@ -15,7 +15,7 @@ const (
 	product = regions + traffic + apis + `audit/ webhook/ migrate/ client/ internal/ ui/.*\.go$ `
 	// everyPart has the paths that concern all parts.
 	everyPart = "go.mod go.sum Makefile tools/lean.mk tools/test.sh tools/install.sh tools/released.sh " +
-		"internal/base/ internal/testutil/ internal/dev/testrun/ "
+		"internal/base/ test/testutil/ internal/dev/testrun/ "
 )
 
 // These are groups of packages, for step.dirs and step.without. They end with a space too.

@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// seedScale multiplies the number of seeds of every randomized test; see internal/testutil/scale.
+// seedScale multiplies the number of seeds of every randomized test; see test/testutil/scale.
 const seedScale = "SUPERCLUSTER_SEED_SCALE"
 
 // Most tests wait for elections, timeouts and other programs, so two packages for each core keep the machine busy.

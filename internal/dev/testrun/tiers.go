@@ -53,7 +53,7 @@ var directoryTiers = map[string]tier{
 	"cmd":               integration,
 	"migrate":           integration,
 	"internal/dev":      integration,
-	"internal/testutil": integration,
+	"test/testutil":     integration,
 	"test/differential": full,
 	"test/kubernetes":   full,
 	"test/programs":     full,

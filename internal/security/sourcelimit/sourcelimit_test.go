@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestSource(t *testing.T) {

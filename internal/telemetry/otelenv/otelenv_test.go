@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 // read takes variables separated by spaces, in which ~ stands for OTEL_EXPORTER_OTLP_.

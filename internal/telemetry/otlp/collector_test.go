@@ -17,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/internal/telemetry/otelenv"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testotlp"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testotlp"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -15,10 +15,10 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/inject"
+	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 )
 
 func TestController(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/testutil/testca"
 	"supercluster/kubernetes/internal/gateways"
+	"supercluster/test/testutil/testca"
 )
 
 func chainOf(c tls.Certificate) string {

@@ -25,9 +25,9 @@ import (
 	"sigs.k8s.io/yaml"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/kubernetes/internal/gateways"
 	"supercluster/migrate/kubernetes/gatewayapi"
+	"supercluster/test/testutil/wait"
 )
 
 const gatewayGroup = "gateway.networking.k8s.io"

@@ -13,9 +13,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/kubernetes/internal/gateways"
 	"supercluster/migrate/kubernetes/gatewayapi"
+	"supercluster/test/testutil/wait"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/kubernetes/internal/catalog"
+	"supercluster/test/testutil/wait"
 )
 
 // expectEnforced waits until the condition Enforced starts with a text, or is "absent".

@@ -26,11 +26,11 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/wait"
 	"supercluster/kubernetes/internal/owned"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/kubekinds"
+	"supercluster/test/testutil/wait"
 )
 
 func TestMain(m *testing.M) {

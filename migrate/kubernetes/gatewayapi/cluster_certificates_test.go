@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 func TestTranslate_LastValidCertificate(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
 	"supercluster/migrate/conversion"
+	"supercluster/test/testutil/testca"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

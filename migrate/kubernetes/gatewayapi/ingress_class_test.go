@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
 	"supercluster/registry"
+	"supercluster/test/testutil/testca"
 	"supercluster/xds/ir"
 	"supercluster/xds/routing/explain"
 )

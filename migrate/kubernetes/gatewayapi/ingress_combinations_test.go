@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 // checkTranslation compares the verdicts, the answers, and texts that the description has or, after `!`, lacks.

@@ -6,9 +6,9 @@ import (
 
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/upstream"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestExportSpan_ForgetsAnUnusedCollector(t *testing.T) {

@@ -20,8 +20,8 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testca"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

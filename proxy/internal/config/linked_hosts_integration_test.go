@@ -14,11 +14,11 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testxds"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/router"
 	"supercluster/proxy/internal/upstream"
+	"supercluster/test/testutil/testxds"
 	"supercluster/xds"
 	"supercluster/xds/resources"
 )

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/bubble"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/net/http2"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // peerOf starts a request that stays open, and returns the address from which the backend has received it.

@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"supercluster/internal/testutil/wait"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/wait"
 )
 
 const ejectsAtOnce = `common_lb_config { healthy_panic_threshold {} }

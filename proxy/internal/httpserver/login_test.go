@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 )
 
 // loginBackend authenticates connections: with NTLM in two steps, or with Negotiate in one. It counts those that are open.

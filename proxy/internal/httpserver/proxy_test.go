@@ -33,13 +33,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/router"
 	"supercluster/proxy/internal/stats"
 	"supercluster/proxy/internal/upstream"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/pires/go-proxyproto"
 
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 func TestForward_HalfCloseAndLog(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/wait"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/parking"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 // noRoutes makes a listener answer each request itself.

@@ -22,13 +22,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testca"
 	"supercluster/proxy/internal/accesslog"
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/router"
 	"supercluster/proxy/internal/stats"
 	"supercluster/proxy/internal/upstream"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
 const patience = 20 * time.Second

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 // ends returns the client and the backend of an established session.

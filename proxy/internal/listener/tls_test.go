@@ -12,7 +12,7 @@ import (
 
 	"github.com/quic-go/quic-go/http3"
 
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 func trusting(all ...*testca.Authority) string {

@@ -9,10 +9,10 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"supercluster/internal/testutil/wait"
 	forwarding "supercluster/proxy/internal/forward"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/upstream"
+	"supercluster/test/testutil/wait"
 )
 
 func TestQueue_ATimeoutAfterWaitingEjectsNothing(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/rawio"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 const patience = 20 * time.Second

@@ -11,8 +11,8 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
 	"supercluster/xds/ir"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"supercluster/internal/testutil/wait"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
 )
 

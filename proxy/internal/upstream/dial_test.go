@@ -18,10 +18,10 @@ import (
 	proxyproto "github.com/pires/go-proxyproto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
 	"supercluster/proxy/internal/message"
 	"supercluster/registry/plan"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testca"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

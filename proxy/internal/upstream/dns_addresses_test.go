@@ -10,8 +10,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
 	"supercluster/xds/ir"
 )
 

@@ -15,9 +15,9 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
 )
 

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/wait"
 	"supercluster/proxy/internal/http2"
 	"supercluster/proxy/internal/message"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"supercluster/internal/testutil/bubble"
+	"supercluster/test/testutil/bubble"
 	"supercluster/xds/ir"
 )
 

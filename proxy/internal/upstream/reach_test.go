@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/wait"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
 )
 

@@ -19,10 +19,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testca"
 	"supercluster/proxy/internal/certs"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testca"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )

@@ -14,10 +14,10 @@ import (
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testdiscovery"
 	"supercluster/registry/discovery"
 	"supercluster/registry/discovery/httpsource"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testdiscovery"
 )
 
 func setUp(t *testing.T, spec *pb.ConsulDiscovery) (*testdiscovery.Rig, *fakeConsul, discovery.Provider) {

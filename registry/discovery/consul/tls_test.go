@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testdiscovery"
+	"supercluster/test/testutil/testdiscovery"
 )
 
 func TestFollow_NamesTheCauseOfATLSError(t *testing.T) {

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testdiscovery"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testdiscovery"
 )
 
 // fakeEtcd serves one key on each page, and the watch responses that it is sent.

@@ -18,10 +18,10 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testdiscovery"
 	"supercluster/registry/discovery"
+	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testdiscovery"
 )
 
 // fakeAPI serves one slice on each page, and the events that it is sent. An empty event ends a watch.

@@ -16,9 +16,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/bubble"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/testutil/testca"
+	"supercluster/test/testutil/testca"
 )
 
 func TestCertificateStatus(t *testing.T) {

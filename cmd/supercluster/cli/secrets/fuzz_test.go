@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/testutil/fuzzing"
 	"supercluster/registry/secretspec"
+	"supercluster/test/testutil/fuzzing"
 )
 
 // Messages about a .env, JSON or YAML file never quote it, and its JSON fields are valid.

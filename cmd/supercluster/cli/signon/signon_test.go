@@ -16,7 +16,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth/oidc"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/testutil/testoidc"
+	"supercluster/test/testutil/testoidc"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

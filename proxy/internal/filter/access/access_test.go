@@ -21,11 +21,11 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/bubble"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/registry"
 	"supercluster/registry/policy"
+	"supercluster/test/testutil/bubble"
 	"supercluster/xds/ir"
 )
 

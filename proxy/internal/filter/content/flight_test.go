@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/bubble"
 )
 
 // pieces is a body whose pieces each take some time.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/bubble"
 )
 
 func inBothScopes(t *testing.T, test func(t *testing.T, s *Set, scope string)) {

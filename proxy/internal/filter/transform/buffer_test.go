@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/registry/policy"
+	"supercluster/test/testutil/bubble"
 )
 
 const testMemory, testDisk = 200_000, 400_000

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/bubble"
 )
 
 func TestFault_DelaysAndFailsTheSameRequests(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"supercluster/internal/testutil/bubble"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/bubble"
 )
 
 // backendBody is a response in pieces of random sizes. If hang is set, it waits at its end until it is aborted.
