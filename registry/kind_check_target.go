@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/netaddr"
 	"supercluster/region/record"
 	"supercluster/registry/valid"
 )
@@ -175,7 +176,7 @@ func restrictChecks(in *pb.Instance, t *record.Txn) error {
 		probes = true
 		// Other host names are checked when the probe connects.
 		to := cmp.Or(c.GetAddress(), in.GetAddress())
-		if addr, err := netip.ParseAddr(to); to != "localhost" && (err != nil || !valid.ReachesLoopback(addr)) {
+		if addr, err := netip.ParseAddr(to); to != "localhost" && (err != nil || !netaddr.ReachesLoopback(addr)) {
 			continue
 		}
 		denied := fault.New(fault.Denied, "health checks that are written with a tenant-bound credential must not connect to a loopback address such as %s", to).

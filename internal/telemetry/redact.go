@@ -3,7 +3,7 @@ package telemetry
 import (
 	"io"
 
-	"supercluster/registry/rbac"
+	"supercluster/internal/security/redact"
 )
 
 // redacted removes tokens and JWTs from log lines. Clients can put them into any text that is logged,
@@ -11,7 +11,7 @@ import (
 type redacted struct{ to io.Writer }
 
 func (r redacted) Write(line []byte) (int, error) {
-	if _, err := r.to.Write([]byte(rbac.RedactAll(string(line)))); err != nil {
+	if _, err := r.to.Write([]byte(redact.All(string(line)))); err != nil {
 		return 0, err
 	}
 	return len(line), nil

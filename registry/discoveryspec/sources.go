@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/netaddr"
 	"supercluster/registry/secretspec"
 	"supercluster/registry/valid"
 )
@@ -218,7 +219,7 @@ func LoopbackField(m *pb.Discovery) string {
 		return "discovery.etcd.endpoints"
 	}
 	for _, server := range m.GetDns().GetServers() {
-		if to, _ := DNSServer(server); valid.ReachesLoopback(to.Addr()) {
+		if to, _ := DNSServer(server); netaddr.ReachesLoopback(to.Addr()) {
 			return "discovery.dns.servers"
 		}
 	}

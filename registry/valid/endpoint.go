@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/netaddr"
 )
 
 const (
@@ -50,7 +51,7 @@ func WebhookURL(field, text string) error {
 func NamesLoopback(text string) bool {
 	u, _ := url.Parse(text)
 	addr, err := netip.ParseAddr(u.Hostname())
-	return err == nil && ReachesLoopback(addr) || strings.EqualFold(strings.TrimSuffix(u.Hostname(), "."), "localhost")
+	return err == nil && netaddr.ReachesLoopback(addr) || strings.EqualFold(strings.TrimSuffix(u.Hostname(), "."), "localhost")
 }
 
 // CA checks and repairs optional CA certificates in PEM format.

@@ -72,11 +72,14 @@ func judge(fl *floors, from floorRow, pkg, imported string) string {
 		return target + " has no row in floors.txt"
 	case to.prefix == from.prefix:
 		return ""
+	case strings.HasPrefix(pkg, "internal/") && !strings.HasPrefix(target, "internal/") && to.floor != "gen":
+		return pkg + " imports " + target + ", but internal holds only plumbing: move the package to its area"
 	case from.floor == "side":
 		return ""
 	case to.order > from.order:
 		return pkg + " (row " + strconv.Itoa(from.order) + ") imports " + target + " (row " + strconv.Itoa(to.order) + "), which stands below it"
-	case from.floor == "1" && to.floor == "1" && !strings.HasPrefix(to.prefix, "internal/") && !siblings(from.prefix, to.prefix):
+	case from.floor == "1" && to.floor == "1" && !strings.HasPrefix(to.prefix, "internal/") && !siblings(from.prefix, to.prefix) &&
+		!fl.allowed(strings.SplitN(pkg, "/", 2)[0], imported):
 		return "floor-1 packages never import each other: " + pkg + " imports " + target
 	}
 	return ""

@@ -3,14 +3,14 @@ package main
 // These are groups of paths, for part.paths. Each group ends with a space, so that + joins them.
 // Most suites start their servers and proxies through cmd.
 const (
-	store   = "region/ node/ region/regioninfo/ internal/tasks/ "
-	regions = store + "federation/ registry/ internal/global/ "
+	store   = "region/ node/ internal/tasks/ "
+	regions = store + "federation/ registry/ "
 	traffic = "cmd/ node/ xds/ proxy/ auth/ limits/ waf/ registry/ api/gen/ " +
-		"xds/routing/ internal/mesh/ internal/certs/ internal/security/ "
+		"secrets/acme/ secrets/tlsfiles/ internal/certs/ internal/security/ "
 	apis = "cmd/ api/ node/ region/ registry/ secrets/ health/ dns/ agent/ " +
-		"internal/compat/ internal/security/ internal/protocol/batch/ "
+		"auth/oidc/ internal/security/ internal/protocol/batch/ "
 	cluster = `cmd/ client/.*\.go$ kubernetes/ deploy/ test/kubernetes/ docs/kubernetes/ ` +
-		"tools/kubernetes.sh tools/cluster.sh tools/proxies.sh internal/compat/kube node/config/ "
+		"tools/kubernetes.sh tools/cluster.sh tools/proxies.sh registry/kube node/config/ "
 	gateway = cluster + traffic + "migrate/kubernetes/gatewayapi/ conformance/gateway-api/ tools/gateway-api.sh "
 	product = regions + traffic + apis + `audit/ webhook/ migrate/ client/ internal/ ui/.*\.go$ `
 	// everyPart has the paths that concern all parts.
@@ -21,8 +21,11 @@ const (
 // These are groups of packages, for step.dirs and step.without. They end with a space too.
 const (
 	core = "./region/... ./federation/... ./xds/... ./proxy/... "
+	// These parts of the core link the API servers, which take long to compile for the race detector. The part "race" has them.
+	besideCore = "./federation/drain/... ./federation/group ./federation/overrides/... ./federation/readiness/... " +
+		"./federation/retirement ./federation/transfer ./proxy/standalone ./xds/xdsrelay "
 	// The pure packages start no goroutines, so the race detector finds nothing in them.
-	pure = `api/origin api/refusal api/status client/flags cmd/supercluster/doctor cmd/supercluster/cli/auditing
+	pure = `api/document/docfile api/origin api/refusal api/status client/flags cmd/supercluster/doctor cmd/supercluster/cli/auditing
 		cmd/supercluster/cli/catalog cmd/supercluster/cli/federation cmd/supercluster/cli/resource cmd/supercluster/cli/security
 		federation/feed federation/internal/move federation/link/protocol federation/liveness federation/local federation/placement
 		health/check limits/rule region/backup region/record region/roster region/state secrets/envelope internal/base/chunks

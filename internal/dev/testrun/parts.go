@@ -103,7 +103,7 @@ var parts = []part{
 	},
 	{
 		name: "race-controller", about: "the Kubernetes controller under the race detector",
-		paths: "kubernetes/ client/ internal/compat/",
+		paths: "kubernetes/ client/ migrate/kubernetes/ registry/kube",
 		steps: []step{{tiers: "all", dirs: "kubernetes/...", race: true}},
 	},
 	{
@@ -185,7 +185,7 @@ var parts = []part{
 	},
 	{
 		name: "clients", about: "the client libraries and their scenarios",
-		paths: "client/ api/ internal/protocol/batch/ internal/global/ tools/clients.sh", make: "test-clients",
+		paths: "client/ api/ internal/protocol/batch/ federation/failover/ tools/clients.sh", make: "test-clients",
 	},
 	{
 		name: "clients-released", about: "the client libraries of 0.5.0 against the current server",
@@ -229,7 +229,7 @@ var parts = []part{
 	},
 	{
 		name: "kube-chart", about: "certificates, gateways and federation in a real cluster",
-		paths: cluster + "federation/ internal/certs/", make: "test-kubernetes RUN=^TestChart",
+		paths: cluster + "federation/ secrets/acme/ secrets/tlsfiles/ internal/certs/", make: "test-kubernetes RUN=^TestChart",
 	},
 	{
 		name: "kube-resources", about: "custom resources in a real cluster",
@@ -245,7 +245,7 @@ var parts = []part{
 	},
 	{
 		name: "kube-injection", about: "the delay that injection adds to a pod",
-		paths: cluster + "internal/mesh/", make: "bench BENCH=injection",
+		paths: cluster + "xds/redirect/ xds/proxystatus/", make: "bench BENCH=injection",
 	},
 	{
 		name: "story", about: "the tutorial, with the package and the image",
@@ -319,11 +319,13 @@ var suites = []part{
 	{
 		name: "race-core", about: "the unit tests of region, federation, xds and proxy under the race detector",
 		// By default, each binary waits a second at its exit for races of leftover goroutines. goleak already rejects those.
-		steps: []step{{tiers: "unit", dirs: core, without: pure, race: true, env: []string{"GORACE=atexit_sleep_ms=0 $GORACE"}}},
+		steps: []step{{tiers: "unit", dirs: core, without: pure + besideCore, race: true, env: []string{"GORACE=atexit_sleep_ms=0 $GORACE"}}},
 	},
 	{
 		name: "prepare", about: "only compiles the dependencies of race-core",
-		builds: []binary{{env: withCgo, command: "go list -race -export -test " + core + ">/dev/null"}},
+		builds: []binary{{
+			env: withCgo, command: "go list -race -export -test $(go list " + core + `| grep -vxF "$(go list ` + besideCore + `)") >/dev/null`,
+		}},
 	},
 	{
 		name: "covered", about: "the tests that tools/cover.sh measures",

@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"supercluster/internal/base/fault"
-	"supercluster/registry/valid"
+	"supercluster/internal/base/netaddr"
 )
 
 // metadataAddrs are the metadata services of cloud providers outside the link-local ranges.
@@ -40,14 +40,14 @@ type Guard struct {
 
 // Check returns an error of kind Denied if the guard does not allow an address.
 func (g Guard) Check(addr netip.Addr) error {
-	switch addr = valid.Destination(addr); {
+	switch addr = netaddr.Destination(addr); {
 	case !addr.IsValid():
 		return g.denied(addr, "is not an IP address")
 	case addr.IsUnspecified():
 		return g.denied(addr, "is the unspecified address")
 	case addr.IsMulticast() || addr == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
 		return g.denied(addr, "is a multicast address")
-	case g.DenyLoopback && valid.ReachesLoopback(addr):
+	case g.DenyLoopback && netaddr.ReachesLoopback(addr):
 		return g.denied(addr, "is a loopback address, and the target was written with a tenant-bound credential")
 	case g.AllowLinkLocal:
 		return nil

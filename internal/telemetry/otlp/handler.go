@@ -14,7 +14,7 @@ import (
 	otellog "go.opentelemetry.io/otel/log"
 	"go.opentelemetry.io/otel/trace"
 
-	"supercluster/registry/rbac"
+	"supercluster/internal/security/redact"
 )
 
 const (
@@ -137,7 +137,7 @@ func (m marshaled) String() string {
 // clean redacts a text and then truncates it, so that no part of a token remains. It also replaces
 // invalid UTF-8, because a single such string would make the whole batch impossible to encode.
 func clean(text string, limit int) string {
-	text = rbac.RedactAll(strings.ToValidUTF8(text, "\uFFFD"))
+	text = redact.All(strings.ToValidUTF8(text, "\uFFFD"))
 	if len(text) <= limit {
 		return text
 	}

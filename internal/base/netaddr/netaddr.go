@@ -1,4 +1,5 @@
-package valid
+// Package netaddr tells where a connection to an IP address arrives, whichever form the address has. It is pure.
+package netaddr
 
 import "net/netip"
 
