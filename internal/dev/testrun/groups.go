@@ -22,7 +22,7 @@ const (
 const (
 	core = "./region/... ./federation/... ./xds/... ./proxy/... "
 	// These parts of the core link the API servers, which take long to compile for the race detector. The part "race" has them.
-	besideCore = "./federation/drain/... ./federation/group ./federation/overrides/... ./federation/readiness/... " +
+	besideCore = "./federation/drain/... ./federation/group ./federation/overrides/... " +
 		"./federation/retirement ./federation/transfer ./proxy/standalone ./xds/xdsrelay "
 	// The pure packages start no goroutines, so the race detector finds nothing in them.
 	pure = `api/document/docfile api/origin api/refusal api/status client/flags cmd/supercluster/doctor cmd/supercluster/cli/auditing
