@@ -94,41 +94,14 @@ func (g *Guard) removed(list, this string) bool {
 	})
 }
 
-// maySpan reports whether there is evidence that a client's first server is in another region. Without
-// any, its list counts as one of this region.
+// maySpan reports whether a client's first server can be in another region that accepts the same credential.
 func (g *Guard) maySpan(first, this string, p *access.Principal) bool {
-	view := g.View()
-	// Both addresses must match, because the same private name can exist in each region.
-	listed := func() bool { return (g.member(first) || g.removed(first, this)) && g.member(this) }
-	if t, ok := view.Policy().Token(p.Credential.Accessor); ok {
-		return len(t.GetRegions()) > 0 && !listed() && !g.alone()
-	}
-	var peers []string
-	for r := range view.Regions() {
-		if !r.IsLocal() {
-			peers = append(peers, r.Region.GetAddresses()...)
-		} else if len(r.Region.GetSharedTenants()) > 0 { // other members may accept the same certificate
-			return !listed() && !g.alone()
-		}
-	}
-	return g.atPeer(first, this, peers)
-}
-
-// atPeer reports whether the first server has the host of one of the peers' addresses, and is no member.
-func (g *Guard) atPeer(first, this string, peers []string) bool {
-	if !slices.ContainsFunc(peers, func(peer string) bool { return hasHost(first, peer) }) || g.member(first) || g.removed(first, this) {
+	if t, ok := g.View().Policy().Token(p.Credential.Accessor); ok && len(t.GetRegions()) == 0 {
 		return false
 	}
-	// If a member shares that host, only the port tells them apart. That requires the member's ports to be
-	// known, and a client that uses advertised ports.
-	direct := g.member(this)
-	return !slices.ContainsFunc(g.Nodes(), func(n regioninfo.NodeStatus) bool { return hasHost(first, n.Raft) && (n.GRPC == "" || !direct) })
-}
-
-// hasHost reports whether one of the addresses in list has the host of address.
-func hasHost(list, address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	return err == nil && strings.Contains(","+list, ","+net.JoinHostPort(host, ""))
+	// Both addresses must match, because the same private name can exist in each region.
+	listed := (g.member(first) || g.removed(first, this)) && g.member(this)
+	return !listed && !g.alone()
 }
 
 // alone reports whether this region is known never to have had a peer.

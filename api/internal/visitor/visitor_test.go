@@ -81,20 +81,6 @@ func TestRegionalRequestsAreRefused(t *testing.T) {
 	}
 }
 
-func TestAtPeer(t *testing.T) {
-	g := Guard{Nodes: func() []regioninfo.NodeStatus {
-		return []regioninfo.NodeStatus{{Raft: "a:1", GRPC: "a:2"}, {Raft: "both:1", GRPC: "both:2"}, {Raft: "new:1"}}
-	}}
-	for servers, want := range map[string]bool{
-		"balancer:2 a:2": false, "balancer:2 balancer:3": false, "nopeer:2 a:2": false, "alias:2,peer:2 balancer:2": true,
-		"both:2 a:2": false, "both:3 a:2": true, "both:3 both:4": false, "new:2 a:2": false,
-	} {
-		if first, this, _ := strings.Cut(servers, " "); g.atPeer(first, this, []string{"peer:9", "both:9", "new:9"}) != want {
-			t.Errorf("atPeer(%s) is not %v", servers, want)
-		}
-	}
-}
-
 func TestAnonymousCallerCannotTestAddresses(t *testing.T) {
 	v, err := (&Guard{Region: "dc2"}).Begin("servers a:1 b:1", false, &access.Principal{})
 	if err != nil || v.Verdict != failover.Own {

@@ -19,6 +19,7 @@ func changedDefaults() []changedDefault {
 		{name: "backup-retention", inRegion: findLongRetention},
 		{name: "old-cli", inRegion: findOldCLI},
 		{name: "group-members", inRegion: findSurvivingNamespaces},
+		{name: "server-lists", inRegion: findPeeringByHand},
 		{name: "service-tls", inNamespace: findServicesWithTLS},
 		{name: "secret-settings", inNamespace: findSecretSettings},
 		{name: "running-rollout", inNamespace: findRunningRollouts},
@@ -91,6 +92,19 @@ func findSurvivingNamespaces(s *defaultsScan) error {
 			"Do not turn `survive` off before all regions are upgraded. A document that does so or changes the group's members "+
 				"will be rejected. Compare your files with",
 			fmt.Sprintf("supercluster get namespace %s -t %s", n.GetNamespace(), n.GetTenant()))
+	}
+	return err
+}
+
+func findPeeringByHand(s *defaultsScan) error {
+	federation, err := scanCall(s, s.client.Federation.GetFederation, &pb.GetFederationRequest{})
+	if fault.Is(err, fault.Unsupported) { // a region without an identity has no peers
+		return nil
+	}
+	if region := federation.GetRegion(); len(federation.GetPeers()) > 0 && len(region.GetSharedTenants()) == 0 {
+		s.report("region "+region.GetName(),
+			"A client without a token of this region must name the region, unless members advertise the addresses that it lists. Use",
+			fmt.Sprintf("--server %s=ADDRESS,ADDRESS", region.GetName()))
 	}
 	return err
 }
