@@ -107,7 +107,9 @@ func TestACL_IntentionRulesRequireTheirAuthorToHaveThem(t *testing.T) {
 		return c.as(name)
 	}
 	role("consul-acl", "instance").isDenied(http.MethodPut, "/v1/acl/policy", policy)
-	role("consul-acl", "instance").put("/v1/acl/policy", `{"Name": "as-in-0-4", "Rules": "service \"db\" { policy = \"write\" }"}`)
+	const implied = `{"Name": "reads", "Rules": "service \"db\" { policy = \"write\" }"}`
+	role("consul-acl", "instance").isDenied(http.MethodPut, "/v1/acl/policy", implied)
+	role("consul-acl", "instance", "intention").put("/v1/acl/policy", implied)
 	role("consul-acl", "instance").isDenied(http.MethodPut, exactPath("web", "db"), `{"Action": "allow"}`)
 	c.withRules(`acl = "write" service_prefix "" { policy = "write" }`).isDenied(http.MethodPut, "/v1/acl/policy", policy)
 	role("consul-acl", "instance", "intention").put("/v1/acl/policy", policy)

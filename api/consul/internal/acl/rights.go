@@ -127,14 +127,15 @@ func review(r *endpoint.Request, what string, rules *access.RuleSet) error {
 }
 
 // author returns the caller as it may give permissions to tokens. The rules for intentions have an effect only for a Consul
-// token, so another caller has them if it has the native permissions on all intentions. Reading needs none, since every rule for a
-// service implies it.
+// token, so another caller has them if it has the native permissions on all intentions.
 func author(r *endpoint.Request) *access.Principal {
 	if endpoint.OwnsToken(r.Caller, r.Namespace) || r.Caller.Current().Administers(r.Namespace.Tenant) {
 		return r.Caller.Current()
 	}
 	all := access.NameRange{Kind: access.KindConsulACL, From: consulacl.IntentionNames, To: record.PrefixEnd(consulacl.IntentionNames)}
-	all.Verbs = []access.Verb{access.VerbGet, access.VerbList, access.VerbWatch}
+	if r.Caller.Current().Allows(onIntentions(r, access.VerbList)) {
+		all.Verbs = append(all.Verbs, access.VerbGet, access.VerbList, access.VerbWatch)
+	}
 	if r.Caller.Current().Allows(onIntentions(r, access.VerbPut)) {
 		all.Verbs = append(all.Verbs, access.VerbCreate, access.VerbPut, access.VerbDelete)
 	}
@@ -154,10 +155,12 @@ func reviewSources(r *endpoint.Request, what string, after []access.Source) erro
 	}
 	if !endpoint.OwnsToken(r.Caller, r.Namespace) { // its role may cover all names of the kind consul-acl
 		holder, implied := access.Principal{Rights: access.NewRights(after)}, access.NameRange{Kind: record.KindIntention}
-		for _, verb := range []access.Verb{access.VerbPut, access.VerbDelete} {
-			names := holder.Permissions(verb, access.KindConsulACL, r.Namespace.Tenant, r.Namespace.Namespace)
+		for _, verbs := range [][2]access.Verb{
+			{access.VerbGet, access.VerbList}, {access.VerbPut, access.VerbPut}, {access.VerbDelete, access.VerbDelete},
+		} {
+			names := holder.Permissions(verbs[0], access.KindConsulACL, r.Namespace.Tenant, r.Namespace.Namespace)
 			if slices.ContainsFunc(names, func(p access.Request) bool { return strings.HasPrefix(p.Name, consulacl.IntentionNames) }) {
-				implied.Verbs = append(implied.Verbs, verb)
+				implied.Verbs = append(implied.Verbs, verbs[1])
 			}
 		}
 		after = slices.Concat(after, sources(r.Namespace, access.CompileNameRanges(nil, []access.NameRange{implied})))

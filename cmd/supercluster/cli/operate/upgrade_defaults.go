@@ -8,6 +8,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/registry"
+	"supercluster/registry/access"
 	"supercluster/registry/secretspec"
 )
 
@@ -24,6 +25,8 @@ func changedDefaults() []changedDefault {
 		{name: "secret-settings", inNamespace: findSecretSettings},
 		{name: "running-rollout", inNamespace: findRunningRollouts},
 		{name: "etcd-snapshot", inTenant: findEtcdUsers},
+		{name: "consul-intentions", inRegion: func(s *defaultsScan) error { return findConsulAuthors(s, access.AllTenants) }},
+		{name: "consul-intentions", inTenant: findConsulAuthors},
 	}
 }
 
@@ -162,4 +165,34 @@ func findEtcdUsers(s *defaultsScan, tenant string) error {
 		}
 	}
 	return err
+}
+
+// findConsulAuthors lists the roles that manage Consul's ACLs and cannot list all intentions. Their subjects may have that
+// permission through another role.
+func findConsulAuthors(s *defaultsScan, tenant string) error {
+	roles, err := s.resources("role", &pb.Namespace{Tenant: tenant})
+	for _, r := range roles {
+		role := r.GetRole()
+		has := func(kind string, allNames bool, verbs ...string) bool {
+			return slices.ContainsFunc(role.GetRules(), func(rule *pb.RoleRule) bool {
+				return includes(rule.GetKinds(), kind) && includes(rule.GetVerbs(), verbs...) &&
+					(!allNames || len(rule.GetNames()) == 0 || includes(rule.GetNames()))
+			})
+		}
+		if has("consul-acl", false, "get", "put") && !has("intention", true, "list") {
+			scope := "-t " + tenant
+			if tenant == access.AllTenants {
+				scope = "--region-wide"
+			}
+			s.report(fmt.Sprintf("role %s/%s", tenant, role.GetName()),
+				"Creating a Consul token with a rule for a service, or reading its secret, will require `list` on `intention`. Add it to",
+				fmt.Sprintf("supercluster get role %s %s", cli.ShellWord(role.GetName()), scope))
+		}
+	}
+	return err
+}
+
+// includes reports whether a list in a rule has the wildcard or one of the values.
+func includes(list []string, values ...string) bool {
+	return slices.ContainsFunc(list, func(item string) bool { return item == "*" || slices.Contains(values, item) })
 }
