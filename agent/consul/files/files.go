@@ -73,10 +73,12 @@ func Read(paths, directories []string) (*Config, error) {
 	for _, path := range directories {
 		all = append(all, r.list(path, "the directory ")...)
 	}
-	seen := map[string]bool{}
-	for _, f := range all {
-		if !seen[f.target] {
-			seen[f.target] = true
+	last := map[string]int{}
+	for i, f := range all {
+		last[f.target] = i
+	}
+	for i, f := range all {
+		if last[f.target] == i {
 			r.read(f)
 		}
 	}

@@ -134,7 +134,7 @@ func TestRead_OrderAndWarnings(t *testing.T) {
 		t.Errorf("got %+v, want %+v", c.Settings, want)
 	}
 	for i, want := range []string{
-		".5.hcl: skipped", "4.json.bak: skipped", "1.hcl:2: retry_join has no effect; use --server",
+		"4.json.bak: skipped", ".5.hcl: skipped", "1.hcl:2: retry_join has no effect; use --server",
 		"1.hcl:3: client_addr", "1.hcl:4: ports.grpc",
 	} {
 		if len(c.Warnings) != 5 || !strings.Contains(c.Warnings[i], want) {
@@ -191,11 +191,11 @@ func TestRead_FilesAndDirectoriesAreInterchangeable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const inD = "d/b.hcl linked.hcl blob"
+	const inD = "d/.a.hcl d/b.hcl linked.hcl blob"
 	for _, tt := range []struct{ first, second, want string }{
 		{"d", "one.hcl", inD + " one.hcl"},
 		{"one.hcl", "current", "one.hcl " + inD},
-		{"d", "d/b.hcl", inD},
+		{"d", "d/b.hcl", "d/.a.hcl linked.hcl blob d/b.hcl"},
 		{"d", "current", inD},
 	} {
 		c, err := Read([]string{at(tt.first)}, []string{at(tt.second)})

@@ -11,6 +11,8 @@ import (
 type file struct {
 	// path is its name in messages, whose extension selects the format. target is the path without symbolic links.
 	path, target string
+	// hidden is set for a file in a directory whose name starts with a dot.
+	hidden bool
 }
 
 func hasFormat(path string) bool { return isFormat(path, ".json") || isFormat(path, ".hcl") }
@@ -42,23 +44,29 @@ func (r *reader) list(path, what string) (files []file) {
 	}
 	for _, entry := range entries {
 		f := fileAt(filepath.Join(path, entry.Name()))
+		f.hidden = strings.HasPrefix(entry.Name(), ".")
 		info, err := os.Stat(f.path)
 		switch {
 		case err == nil && info.IsDir():
-		case strings.HasPrefix(entry.Name(), "."): // editors and Kubernetes create these
-			if hasFormat(entry.Name()) {
-				r.config.Warnings = append(r.config.Warnings, f.path+": skipped, because it is hidden")
-			}
 		case hasFormat(f.path):
 			files = append(files, f)
-		default:
+		case !f.hidden:
 			r.config.Warnings = append(r.config.Warnings, f.path+": skipped, because its name does not end in .json or .hcl")
 		}
 	}
 	return files
 }
 
+// read skips a hidden file that is not valid, because editors and file managers leave such files behind.
 func (r *reader) read(f file) {
+	if f.hidden {
+		trial := &reader{config: &Config{}}
+		trial.read(file{path: f.path})
+		if len(trial.problems) > 0 {
+			r.config.Warnings = append(r.config.Warnings, f.path+": skipped, because it is hidden and not valid: "+trial.problems[0])
+			return
+		}
+	}
 	if text, err := readFile(f.path); err != nil {
 		r.problems = append(r.problems, fmt.Sprintf("cannot read %s: %v", f.path, cause(err)))
 	} else {

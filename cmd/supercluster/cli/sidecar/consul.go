@@ -36,6 +36,17 @@ type consulFlags struct {
 	share, leave, scripts, clientAddr bool
 }
 
+// configPaths is the value of both --config-dir and --config-file, which apply in the order of the command line.
+type configPaths []string
+
+func (p *configPaths) String() string { return strings.Join(*p, ",") }
+func (p *configPaths) Type() string   { return "stringArray" }
+
+func (p *configPaths) Set(path string) error {
+	*p = append(*p, path)
+	return nil
+}
+
 func (c *consulFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.BoolVar(&c.enabled, "consul", false, "serve the Consul API and DNS for this host; each flag marked (Consul) implies it")
@@ -44,8 +55,9 @@ func (c *consulFlags) add(cmd *cobra.Command) {
 	f.StringArrayVar(&c.meta, "node-meta", nil, "(Consul) KEY:VALUE in the metadata of this node; repeatable")
 	f.DurationVar(&c.NodeTTL, "node-ttl", 0, "(Consul) time without a heartbeat after which the node's services are critical (default 15s)")
 	f.StringVar(&c.DataDir, "data-dir", "", "(Consul) directory for the node ID and for what the API has registered")
-	f.StringArrayVar(&c.ConfigDirs, "config-dir", nil, "(Consul) directory with Consul definitions, *.json and *.hcl, or a file; repeatable")
-	f.StringArrayVar(&c.ConfigFiles, "config-file", nil, "(Consul) Consul definition file in JSON or HCL, or a directory; repeatable")
+	paths := (*configPaths)(&c.ConfigDirs)
+	f.Var(paths, "config-dir", "(Consul) directory with Consul definitions, *.json and *.hcl, or a file; repeatable")
+	f.Var(paths, "config-file", "(Consul) Consul definition file in JSON or HCL, or a directory; repeatable")
 	f.StringVar(&c.HTTP, "http", "", "(Consul) addresses of the API, separated by spaces, or off (default 127.0.0.1:8500)")
 	f.StringVar(&c.DNS, "dns", "", "(Consul) addresses of the DNS server, separated by spaces, or off (default 127.0.0.1:8600)")
 	f.BoolVar(&c.clientAddr, "use-client-addr", false, "(Consul) listen on the client_addr and addresses of Consul's files even if they are not on loopback")
@@ -97,10 +109,8 @@ func (c *consulFlags) parse(cmd *cobra.Command) error {
 
 func (c *consulFlags) expandPaths() (err error) {
 	paths := []*string{&c.DataDir, &c.DefaultTokenFile, &c.DNSTokenFile}
-	for _, list := range [][]string{c.ConfigDirs, c.ConfigFiles} {
-		for i := range list {
-			paths = append(paths, &list[i])
-		}
+	for i := range c.ConfigDirs {
+		paths = append(paths, &c.ConfigDirs[i])
 	}
 	for _, path := range paths {
 		if *path, err = config.Path(*path); err != nil {
