@@ -156,14 +156,14 @@ func (d Document) of(kind string, n *yaml.Node) Document {
 	return Document{File: d.File, node: &whole}
 }
 
-// answeredValue gives the content of an entry whose value is in base64, as the API has it: that is where the format has its full name, and
-// what it decodes to is of that format. It is in tree in base64 once more, like all bytes.
+// answeredValue decodes the value of a printed config entry, which is in base64. Only printed entries have `meta` or a digest. In any
+// other document the value is text, even if it looks like base64. The tree holds bytes in base64, so a printed value is put there as it is.
 func (d Document) answeredValue(n *yaml.Node, tree map[string]any) error {
 	value, digest := childText(n, "value"), childText(n, "digest")
 	if child(n, "digest") != nil && child(n, "meta") != nil && value == "" && digest == "" {
 		return d.fail(n, "the value is missing from this listing: use `supercluster config ls --values`")
 	}
-	if !strings.HasPrefix(childText(n, "format"), "FORMAT_") {
+	if child(n, "meta") == nil && digest == "" || !strings.HasPrefix(childText(n, "format"), "FORMAT_") {
 		return nil
 	}
 	content, err := base64.StdEncoding.Strict().DecodeString(value)
