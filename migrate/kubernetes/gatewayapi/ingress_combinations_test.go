@@ -181,13 +181,15 @@ func TestIngress_PoliciesWin(t *testing.T) {
 		policy           proto.Message
 	}{
 		{"enable-cors=true", `key:"access-control-allow-origin" value:"*"`, &pb.Transform{Cors: &pb.Cors{Origins: []string{"https://app.test"}}}},
+		{"proxy-body-size=8m", "max_body_size:8388608", &pb.Transform{MaxBodySize: proto.Uint64(1000)}},
+		{"proxy-body-size=8m\nproxy-request-buffering=on", "SPOOL", &pb.Transform{MaxBodySize: proto.Uint64(0)}},
 		{"affinity=cookie", "INGRESSCOOKIE", &pb.Resilience{Balance: &pb.Balance{Hash: &pb.Hash{Cookie: "x"}}}},
 		{"proxy-next-upstream=off", "attempts:0", &pb.Resilience{Retry: &pb.Retry{Attempts: proto.Uint32(2)}}},
 		{"proxy-read-timeout=77", "seconds:77", &pb.Resilience{Timeouts: &pb.Timeouts{Idle: seconds(5)}}},
 		{"configuration-snippet=add_header X-A snippet;", `"snippet"`, &pb.Transform{Response: header}},
 	} {
 		for _, target := range []Reference{{ingressGroup, "Ingress", "default", "a"}, {"", "Service", "default", "web"}} {
-			in := clusterOf(t, annotated("a", below("/"), c.annotation))
+			in := clusterOf(t, annotated("a", below("/"), strings.Split(c.annotation, "\n")...))
 			in.Policies = []Policy{policyFor("p", "", "default", "", Policy{Message: c.policy})}
 			in.Policies[0].Target = target
 			checkTranslation(t, in, "d", answers{"/": "a /"}, "!"+c.lost, "AnnotationOverridden")

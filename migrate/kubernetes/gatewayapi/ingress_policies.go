@@ -93,6 +93,11 @@ func (a *annotations) readLimits() {
 
 var bodySize = lazy.Regexp(`^(\d{1,10})([kmg]?)$`)
 
+// canSpool reports false if spooling would reject the larger bodies that a transform allows.
+func canSpool(t *pb.Transform) bool {
+	return t.MaxBodySize == nil || t.GetMaxBodySize() > 0 && t.GetMaxBodySize() <= policies.MaxSpooledBody
+}
+
 func (a *annotations) readBodies() {
 	t := a.transform
 	a.take("proxy-body-size", func(value string) bool {
@@ -105,9 +110,7 @@ func (a *annotations) readBodies() {
 		return err == nil
 	})
 	a.take("proxy-request-buffering", func(value string) bool {
-		// Spooling would reject the larger bodies that the Ingress asks for.
-		fits := t.MaxBodySize == nil || t.GetMaxBodySize() > 0 && t.GetMaxBodySize() <= policies.MaxSpooledBody
-		if value == "on" && a.builtin && fits {
+		if value == "on" && a.builtin && canSpool(t) {
 			t.ForwardBody = pb.BodyForwarding_BODY_FORWARDING_SPOOL
 		}
 		return value == "off" || t.GetForwardBody() != 0

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -45,7 +44,7 @@ func (a *annotations) hasCORSPolicy(l location) bool {
 }
 
 // yieldToPolicies removes the settings of annotations that a policy has too. Otherwise they would win, because they belong to the
-// route. Only proxy-body-size does, as it has since release 0.4.0.
+// route.
 func (a *annotations) yieldToPolicies(r *rule, l location) {
 	for _, p := range a.rivalsAt(l) {
 		report := func(setting string) {
@@ -58,6 +57,10 @@ func (a *annotations) yieldToPolicies(r *rule, l location) {
 			own = r.transform
 			yieldHeaders(r.transform.GetRequest().GetHeaders(), m.GetRequest().GetHeaders(), report)
 			yieldHeaders(r.transform.GetResponse().GetHeaders(), m.GetResponse().GetHeaders(), report)
+			if r.transform.GetForwardBody() == pb.BodyForwarding_BODY_FORWARDING_SPOOL && !canSpool(m) {
+				r.transform.ForwardBody = 0
+				a.in.note(IngressDiffers, "AnnotationOverridden", "Requests are not buffered, because %s allows larger bodies", p.Reference)
+			}
 		case *pb.Resilience:
 			r.resilience = proto.CloneOf(r.resilience)
 			own = r.resilience
@@ -69,8 +72,8 @@ func (a *annotations) yieldToPolicies(r *rule, l location) {
 		fields := own.ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {
 			f := fields.Get(i)
-			kept := slices.Contains([]protoreflect.Name{"request", "response", "max_body_size"}, f.Name())
-			if !kept && own.ProtoReflect().Has(f) && p.Message.ProtoReflect().Has(f) {
+			merged := f.Name() == "request" || f.Name() == "response"
+			if !merged && own.ProtoReflect().Has(f) && p.Message.ProtoReflect().Has(f) {
 				own.ProtoReflect().Clear(f)
 				report(string(f.Name()))
 			}
