@@ -55,8 +55,8 @@ func TestCommands_ListAndLsAreAliases(t *testing.T) {
 			}
 		})
 	}
-	if seen["ls"] < 10 || seen["list"] < 1 {
-		t.Errorf("too few commands were checked: %v", seen)
+	if seen["ls"] > 0 || seen["list"] < 40 {
+		t.Errorf("every such command must have the name `list`: %v", seen)
 	}
 }
 

@@ -30,7 +30,7 @@ func TestVerbs_OtherNouns(t *testing.T) {
 		{"role create reader", 2, "`supercluster apply -f FILE`"},
 		{"list routes", 2, "`supercluster route list`"},
 		{"instance list", 2, "`supercluster service get SERVICE`"},
-		{"region peer get dc2", 2, "`supercluster region peer ls`"},
+		{"region peer get dc2", 2, "`supercluster region peer list`"},
 		{"federation channel list", 2, "`supercluster federation channels`"},
 	} {
 		r.expect(c.code, c.want, c.line)

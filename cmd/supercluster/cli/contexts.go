@@ -288,7 +288,7 @@ func absolutePath(given string) (string, error) {
 
 func (a *App) contextListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "ls", Short: "List contexts", Example: "  supercluster context ls", Args: Args(0, 0),
+		Use: "list", Short: "List contexts", Example: "  supercluster context list", Args: Args(0, 0),
 		RunE: a.showContexts,
 	}
 }

@@ -16,31 +16,33 @@ var (
 	// readCommands use --level, --max-age and --session.
 	readCommands = []string{
 		"get", "history", "diff", "apply", "lookup", "explain", "schema check", "backup create",
-		"config get", "config ls", "config history", "config diff", "service get", "service ls", "route ls", "tenant ls", "namespace ls",
+		"config get", "config list", "config history", "config diff", "service get", "service list", "route list",
+		"tenant list", "namespace list",
 		"token list", "token get", "rbac roles", "flag list", "flag eval", "flag get", "flag history",
 		"secret get", "secret list", "secret history", "intention check", "intention list", "intention get", "kv get", "kv list",
 	}
 	// localCommands ask no server.
 	localCommands = []string{
-		"tls", "region init", "manual", "version", "context ls", "context use", "context get", "context delete", "backup ls", "backup verify", "rbac init", "rbac reset",
+		"tls", "region init", "manual", "version", "context list", "context use", "context get", "context delete",
+		"backup list", "backup verify", "rbac init", "rbac reset",
 		"import verify", "proxy drain", "proxy install", "proxy redirect",
 		"import ingress", "backup keygen",
 	}
 	// regionCommands are about the region as a whole.
 	regionCommands = []string{
-		"status", "members", "upgrade", "backup", "doctor", "support-bundle", "region", "tenant", "proxy ls", "proxy status",
+		"status", "members", "upgrade", "backup", "doctor", "support-bundle", "region", "tenant", "proxy list", "proxy status",
 		"federation invite", "federation join",
 		"federation status", "federation links", "federation lag", "federation channels", "federation channel", "federation verify",
 		"federation import", "federation quarantine", "audit verify", "whoami", "login", "logout", "issuer", "mesh ca",
 	}
 	// tenantCommands are about a tenant as a whole.
-	tenantCommands = []string{"namespace", "placement ls", "auth", "token", "rbac roles", "secret keys", "secret rekey", "rbac shared"}
+	tenantCommands = []string{"namespace", "placement list", "auth", "token", "rbac roles", "secret keys", "secret rekey", "rbac shared"}
 	// displayCommands change nothing and export nothing. So does every command that has one of displayVerbs as its name.
 	displayCommands = []string{
 		"version", "whoami", "doctor", "upgrade check", "rbac roles", "rbac shared", "secret keys", "import ingress",
 		"region drains", "region readiness", "federation links", "federation lag", "federation channels", "federation quarantine",
 	}
-	displayVerbs = []string{"get", "list", "ls", "status", "history", "diff", "verify"}
+	displayVerbs = []string{"get", "list", "status", "history", "diff", "verify"}
 	// followCommands only read, or change nothing but this machine. So do the commands named watch or check.
 	followCommands = []string{
 		"lookup", "explain", "timeline", "flag eval", "mesh graph", "traffic", "waf events", "support-bundle", "ui",

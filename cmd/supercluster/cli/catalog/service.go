@@ -25,7 +25,7 @@ func ServiceCommand(a *cli.App) *cobra.Command {
 		"  supercluster service watch web\n  supercluster service watch -A\n  supercluster service watch -o json --from-revision 100", watched,
 		func(name, service string) bool { return name == service || strings.HasPrefix(name, service+"/") })
 	return cli.Group("service", "Manage services and their instances",
-		"  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz\n  supercluster service ls",
+		"  supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz\n  supercluster service list",
 		registerCommand(a), deregisterCommand(a), maintenanceCommand(a), heartbeatCommand(a), servicePutCommand(a), serviceDeleteCommand(a),
 		serviceListCommand(a), serviceGetCommand(a), watch)
 }

@@ -16,10 +16,10 @@ import (
 
 func serviceListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ls [SERVICE...]", Short: "List services with the health of their instances", Args: cobra.ArbitraryArgs,
-		Example: `  supercluster service ls --tag v1 --watch
-  supercluster service ls -A --health critical,warning
-  supercluster service ls --name cart --count`,
+		Use: "list [SERVICE...]", Short: "List services with the health of their instances", Args: cobra.ArbitraryArgs,
+		Example: `  supercluster service list --tag v1 --watch
+  supercluster service list -A --health critical,warning
+  supercluster service list --name cart --count`,
 	}
 	req := &pb.ListServicesRequest{PageSize: cli.PageSize}
 	f := cmd.Flags()

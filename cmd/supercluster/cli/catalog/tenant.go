@@ -16,7 +16,7 @@ import (
 
 // TenantCommand returns the `tenant` command.
 func TenantCommand(a *cli.App) *cobra.Command {
-	return cli.Group("tenant", "Manage tenants, the unit of isolation", "  supercluster tenant create shop\n  supercluster tenant ls",
+	return cli.Group("tenant", "Manage tenants, the unit of isolation", "  supercluster tenant create shop\n  supercluster tenant list",
 		tenantCreateCommand(a), tenantListCommand(a), tenantDeleteCommand(a), tenantQuotaCommand(a), federation.TenantLinkCommand(a))
 }
 
@@ -38,7 +38,7 @@ func tenantCreateCommand(a *cli.App) *cobra.Command {
 }
 
 func tenantListCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List tenants", Example: "  supercluster tenant ls -o json", Args: cli.Args(0, 0)}
+	cmd := &cobra.Command{Use: "list", Short: "List tenants", Example: "  supercluster tenant list -o json", Args: cli.Args(0, 0)}
 	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
 		all, _, err := cli.ListAll(ctx, c.Tenants.ListTenants, &pb.ListTenantsRequest{Read: c.Read, PageSize: cli.PageSize}, (*pb.ListTenantsResponse).GetTenants)
 		if err != nil {
@@ -84,7 +84,8 @@ func askFirst(a *cli.App, cmd *cobra.Command, kind string) *cobra.Command {
 
 // NamespaceCommand returns the `namespace` command.
 func NamespaceCommand(a *cli.App) *cobra.Command {
-	return cli.Group("namespace", "Manage the namespaces of a tenant", "  supercluster namespace create staging -t shop\n  supercluster namespace ls -t shop",
+	return cli.Group("namespace", "Manage the namespaces of a tenant",
+		"  supercluster namespace create staging -t shop\n  supercluster namespace list -t shop",
 		namespaceCreateCommand(a), namespaceListCommand(a), namespaceSetCommand(a), namespaceDeleteCommand(a),
 		federation.NamespaceFederateCommand(a), federation.NamespaceMoveCommand(a), federation.NamespaceReleaseCommand(a))
 }
@@ -108,7 +109,10 @@ func namespaceCreateCommand(a *cli.App) *cobra.Command {
 }
 
 func namespaceListCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the namespaces of a tenant", Example: "  supercluster namespace ls -t shop", Args: cli.Args(0, 0)}
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the namespaces of a tenant",
+		Example: "  supercluster namespace list -t shop", Args: cli.Args(0, 0),
+	}
 	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
 		all, _, err := cli.ListAll(ctx, c.Tenants.ListNamespaces, &pb.ListNamespacesRequest{Read: c.Read, Tenant: cmp.Or(c.Tenant, "default"), PageSize: cli.PageSize}, (*pb.ListNamespacesResponse).GetNamespaces)
 		if err != nil {

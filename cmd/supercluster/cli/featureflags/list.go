@@ -14,8 +14,8 @@ import (
 
 func listCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the flags of a namespace with their default variants and rules",
-		Example: "  supercluster flag list\n  supercluster flag ls --prefix search. -o json", Args: cli.Args(0, 0),
+		Use: "list", Short: "List the flags of a namespace with their default variants and rules",
+		Example: "  supercluster flag list\n  supercluster flag list --prefix search. -o json", Args: cli.Args(0, 0),
 	}
 	prefix := cmd.Flags().String("prefix", "", "list only names with this prefix")
 	watch := cli.WatchFlag(cmd)

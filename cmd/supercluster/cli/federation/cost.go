@@ -17,7 +17,7 @@ const maxCost = 10 * time.Second
 
 func costCommand(a *cli.App) *cobra.Command {
 	return cli.Group("cost", "Manage the costs of reaching other regions; clients fail over to the cheapest region that is up",
-		"  supercluster region cost ls\n  supercluster region cost set dc2 30ms\n  supercluster region cost unset dc2",
+		"  supercluster region cost list\n  supercluster region cost set dc2 30ms\n  supercluster region cost unset dc2",
 		costSetCommand(a), costUnsetCommand(a), costListCommand(a))
 }
 
@@ -64,8 +64,8 @@ func setCost(a *cli.App, cmd *cobra.Command, region string, cost *durationpb.Dur
 
 func costListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ls", Short: "List the measured and configured cost of each region, and how it is reached",
-		Example: "  supercluster region cost ls\n  supercluster region cost ls --watch", Args: cli.Args(0, 0),
+		Use: "list", Short: "List the measured and configured cost of each region, and how it is reached",
+		Example: "  supercluster region cost list\n  supercluster region cost list --watch", Args: cli.Args(0, 0),
 	}
 	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
 		s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})

@@ -18,7 +18,8 @@ import (
 
 func peerCommand(a *cli.App) *cobra.Command {
 	return cli.Group("peer", "Manage the peer regions that this region exchanges records with",
-		"  supercluster region peer invite --out dc1.invitation\n  supercluster region peer accept dc1.invitation\n  supercluster region peer ls",
+		"  supercluster region peer invite --out dc1.invitation\n  supercluster region peer accept dc1.invitation\n"+
+			"  supercluster region peer list",
 		peerInviteCommand(a), peerAcceptCommand(a), peerListCommand(a), peerRemoveCommand(a))
 }
 
@@ -135,7 +136,7 @@ so that it recovers the records that its old key signed.`,
 }
 
 func peerListCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List peer regions", Example: "  supercluster region peer ls", Args: cli.Args(0, 0)}
+	cmd := &cobra.Command{Use: "list", Short: "List peer regions", Example: "  supercluster region peer list", Args: cli.Args(0, 0)}
 	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
 		r, err := c.Federation.ListPeers(ctx, &pb.ListPeersRequest{})
 		if err != nil {

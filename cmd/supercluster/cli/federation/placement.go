@@ -16,7 +16,7 @@ import (
 // PlacementCommand returns the `placement` command.
 func PlacementCommand(a *cli.App) *cobra.Command {
 	return cli.Group("placement", "Manage which region is the home of config entries, services, routes, policies and gateways",
-		"  supercluster placement put app/eu/ --home dc2\n  supercluster placement ls",
+		"  supercluster placement put app/eu/ --home dc2\n  supercluster placement list",
 		placementPutCommand(a), placementMoveCommand(a), placementListCommand(a), placementDeleteCommand(a))
 }
 
@@ -123,7 +123,10 @@ must be federated (see ` + "`namespace federate`" + `).
 }
 
 func placementListCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the placements of all tenants, or of the tenant in --tenant", Example: "  supercluster placement ls\n  supercluster placement ls -t shop", Args: cli.Args(0, 0)}
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the placements of all tenants, or of the tenant in --tenant",
+		Example: "  supercluster placement list\n  supercluster placement list -t shop", Args: cli.Args(0, 0),
+	}
 	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
 		r, err := c.Federation.ListPlacements(ctx, &pb.ListPlacementsRequest{Tenant: c.Tenant})
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 // RegionCommand returns the `region` command.
 func RegionCommand(a *cli.App) *cobra.Command {
 	return cli.Group("region", "Drain a region, take over a lost one, and manage identities and peers",
-		"  supercluster region init --out ./identity --name dc1\n  supercluster region peer ls\n"+
+		"  supercluster region init --out ./identity --name dc1\n  supercluster region peer list\n"+
 			"  supercluster region drain dc1\n  supercluster region adopt dc1",
 		regionInitCommand(a), peerCommand(a), costCommand(a), regionRenameCommand(a), regionUnfenceCommand(a),
 		regionAdoptCommand(a), regionRetireCommand(a), readinessCommand(a), regionDrainCommand(a), regionUndrainCommand(a), regionDrainsCommand(a))

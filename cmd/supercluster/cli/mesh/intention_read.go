@@ -19,8 +19,9 @@ const intentionKind = "intention"
 
 func listCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list [DESTINATION]", Aliases: []string{"ls"}, Short: "List the intentions of a namespace or of one destination",
-		Example: "  supercluster intention list\n  supercluster intention ls db --watch\n  supercluster intention list --all-namespaces", Args: cli.Args(0, 1),
+		Use: "list [DESTINATION]", Short: "List the intentions of a namespace or of one destination",
+		Example: "  supercluster intention list\n  supercluster intention list db --watch\n  supercluster intention list --all-namespaces",
+		Args:    cli.Args(0, 1),
 	}
 	everywhere, watch := cli.AllNamespacesFlag(cmd), cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -27,8 +27,8 @@ import (
 
 func backupListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ls FILE|DIR|s3://BUCKET/PREFIX", Short: "List backups and their restore points, without verifying their contents",
-		Example: "  supercluster backup ls /backups\n  supercluster backup ls s3://backups/dc1 -o json", Args: cli.Args(1, 1),
+		Use: "list FILE|DIR|s3://BUCKET/PREFIX", Short: "List backups and their restore points, without verifying their contents",
+		Example: "  supercluster backup list /backups\n  supercluster backup list s3://backups/dc1 -o json", Args: cli.Args(1, 1),
 	}
 	source := BackupSourceFlags(cmd, a.Getenv, true)
 	source.configFlag(cmd)

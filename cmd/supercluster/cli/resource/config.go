@@ -214,7 +214,10 @@ func getConfig(ctx context.Context, c *cli.Client, name string, revision uint64)
 }
 
 func configListCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls [PREFIX]", Short: "List config entries", Example: "  supercluster config ls shop/", Args: cli.Args(0, 1)}
+	cmd := &cobra.Command{
+		Use: "list [PREFIX]", Short: "List config entries",
+		Example: "  supercluster config list shop/", Args: cli.Args(0, 1),
+	}
 	revision := cmd.Flags().Uint64("revision", 0, "read at this revision; 0 is the latest")
 	values, watch := cmd.Flags().Bool("values", false, "include the values"), cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

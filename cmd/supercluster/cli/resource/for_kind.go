@@ -21,7 +21,7 @@ func CompleteNouns(a *cli.App, existing []*cobra.Command) (added []*cobra.Comman
 			added = append(added, noun)
 		}
 		has := func(verb string) bool { return cli.Named(noun.Commands(), verb) != nil }
-		if !has("list") && !has("ls") {
+		if !has("list") {
 			noun.AddCommand(ListCommandFor(a, kind, many))
 		}
 		generic := sync.OnceValue(func() []*cobra.Command { return CommandsFor(a, kind, "shop") })
@@ -89,6 +89,6 @@ func CommandsFor(a *cli.App, kind, example string) (all []*cobra.Command) {
 
 // ListCommandFor returns list as a subcommand of the command group of one kind. many names its resources.
 func ListCommandFor(a *cli.App, kind, many string) *cobra.Command {
-	cmd := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List " + many, Example: "  supercluster " + kind + " list", Args: cli.Args(0, 0)}
+	cmd := &cobra.Command{Use: "list", Short: "List " + many, Example: "  supercluster " + kind + " list", Args: cli.Args(0, 0)}
 	return bindKind(cmd, resourceGetCommand(a), kind, "prefix", "watch")
 }

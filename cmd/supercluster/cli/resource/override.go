@@ -63,7 +63,7 @@ func warnOverridden(a *cli.App, all ...*pb.Resource) {
 
 func overrideListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the overrides of this region",
+		Use: "list", Short: "List the overrides of this region",
 		Example: "  supercluster override list\n  supercluster override list --all-tenants -o json", Args: cli.Args(0, 0),
 	}
 	namespaces, tenants := cli.AllNamespacesFlag(cmd), cmd.Flags().Bool("all-tenants", false, "include every namespace of every tenant")

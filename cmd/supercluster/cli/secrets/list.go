@@ -19,7 +19,8 @@ import (
 func listCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list [PREFIX]", Short: "List secrets, without their values",
-		Example: "  supercluster secret list\n  supercluster secret ls db/ --deleted -o json", Args: cli.Args(0, 1), ValidArgsFunction: completeName(a),
+		Example: "  supercluster secret list\n  supercluster secret list db/ --deleted -o json",
+		Args:    cli.Args(0, 1), ValidArgsFunction: completeName(a),
 	}
 	flagged := cmd.Flags().String("prefix", "", "list only names with this prefix; the same as PREFIX")
 	deleted, watch := cmd.Flags().Bool("deleted", false, "include secrets whose current version is deleted or destroyed"), cli.WatchFlag(cmd)

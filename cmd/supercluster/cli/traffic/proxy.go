@@ -23,7 +23,10 @@ func ProxyCommand(a *cli.App) *cobra.Command {
 }
 
 func proxyListCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the clients connected to any node", Example: "  supercluster proxy ls", Args: cli.Args(0, 0)}
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the clients connected to any node",
+		Example: "  supercluster proxy list", Args: cli.Args(0, 0),
+	}
 	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
 		all, err := c.ListProxies(ctx)
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 // RouteCommand returns the `route` command.
 func RouteCommand(a *cli.App) *cobra.Command {
 	return cli.Group("route", "Manage routes, which map hosts and paths to services",
-		"  supercluster route put shop --host shop.example --prefix / --service web\n  supercluster route ls",
+		"  supercluster route put shop --host shop.example --prefix / --service web\n  supercluster route list",
 		routePutCommand(a), routeListCommand(a), routeDeleteCommand(a))
 }
 
@@ -62,7 +62,7 @@ func routePutCommand(a *cli.App) *cobra.Command {
 }
 
 func routeListCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List routes", Example: "  supercluster route ls", Args: cli.Args(0, 0)}
+	cmd := &cobra.Command{Use: "list", Short: "List routes", Example: "  supercluster route list", Args: cli.Args(0, 0)}
 	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.Show(cmd, *watch, pb.Kind_KIND_ROUTE, "", func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {

@@ -25,8 +25,8 @@ func Command(a *cli.App) *cobra.Command {
 
 func listCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the webhooks of a namespace and what they select",
-		Example: "  supercluster webhook list\n  supercluster webhook ls -n prod -o json", Args: cli.Args(0, 0),
+		Use: "list", Short: "List the webhooks of a namespace and what they select",
+		Example: "  supercluster webhook list\n  supercluster webhook list -n prod -o json", Args: cli.Args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withStatus(a, cmd, "", func(r *pb.ListWebhookStatusResponse) error {
 				return cli.PrintList(a, r.GetWebhooks(), func(t *cli.Table) {
