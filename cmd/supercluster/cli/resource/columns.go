@@ -19,6 +19,7 @@ var kindHeaders = map[string][]string{
 	"intention": {"SOURCE", "DESTINATION", "ACTION"},
 	"secret":    {"CURRENT", "FIELDS"},
 	"binding":   {"ROLES", "SUBJECTS", "NAMESPACES"},
+	"route":     RouteHeaders,
 }
 
 func kindCells(r *pb.Resource) []string {
@@ -42,6 +43,8 @@ func kindCells(r *pb.Resource) []string {
 			action += " (" + cli.CountText(len(m.GetHttp()), "HTTP rule") + ")"
 		}
 		return []string{m.GetSource(), m.GetDestination(), action}
+	case r.GetRoute() != nil:
+		return RouteCells(r.GetRoute())
 	case r.GetSecret() != nil:
 		status := r.GetSecret().GetStatus()
 		return []string{fmt.Sprint(status.GetVersion()), shortList(status.GetFields())}
@@ -50,16 +53,12 @@ func kindCells(r *pb.Resource) []string {
 	}
 }
 
-// routeHeaders are the last columns of the list of routes, because scripts read the others by their position.
-var routeHeaders = []string{"HOSTS", "PATH", "DESTINATION"}
+// RouteHeaders are the columns that every list of routes shows after the name.
+var RouteHeaders = []string{"HOSTS", "PATH", "DESTINATION"}
 
-// withRouteCells fills the routeHeaders of a row, unless route is nil.
-func withRouteCells(row []string, route *pb.Route) []string {
-	if route == nil {
-		return row
-	}
-	row[len(row)-1] = cli.OrDash(row[len(row)-1]) // an empty message would shift the fields that follow
-	return append(row, cli.OrDash(shortList(route.GetHosts())), wording.Matched(route), wording.GoesTo(route))
+// RouteCells fills the RouteHeaders.
+func RouteCells(route *pb.Route) []string {
+	return []string{cli.OrDash(strings.Join(route.GetHosts(), ",")), wording.Matched(route), wording.GoesTo(route)}
 }
 
 // noteUndefined names the services that the list of definitions omits, because they only have instances.

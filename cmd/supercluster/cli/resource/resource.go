@@ -144,11 +144,8 @@ func listResources(ctx context.Context, a *cli.App, c *cli.Client, kind, prefix 
 	return header, cli.PrintList(a, all, func(t *cli.Table) {
 		t.Header = []string{"NAME", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
 		t.Header = slices.Insert(t.Header, 1, kindHeaders[cli.KindName(kind)]...)
-		if cli.KindName(kind) == "route" {
-			t.Header = append(t.Header, routeHeaders...)
-		}
 		for _, r := range all {
-			t.Add(withRouteCells(slices.Insert(resourceRow(r), 1, kindCells(r)...), r.GetRoute())...)
+			t.Add(slices.Insert(resourceRow(r), 1, kindCells(r)...)...)
 		}
 	})
 }

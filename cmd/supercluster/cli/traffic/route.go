@@ -3,6 +3,7 @@ package traffic
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,6 +62,14 @@ func routePutCommand(a *cli.App) *cobra.Command {
 	})
 }
 
+// goesTo describes what a route does with its requests, without the port of a single service.
+func goesTo(r *pb.Route) string {
+	if r.GetService() != "" {
+		return r.GetService()
+	}
+	return wording.GoesTo(r)
+}
+
 func routeListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List routes", Example: "  supercluster route list", Args: cli.Args(0, 0)}
 	watch := cli.WatchFlag(cmd)
@@ -71,22 +80,14 @@ func routeListCommand(a *cli.App) *cobra.Command {
 				return nil, err
 			}
 			return first.GetHeader(), cli.PrintList(a, all, func(t *cli.Table) {
-				t.Header = []string{"ROUTE", "HOSTS", "PREFIX", "SERVICE", "PORT", "REVISION"}
+				t.Header = slices.Concat([]string{"NAME"}, resource.RouteHeaders, []string{"REVISION"})
 				for _, r := range all {
-					t.Add(r.GetName(), strings.Join(r.GetHosts(), ","), wording.Matched(r), goesTo(r), cli.OrDash(r.GetPort()), fmt.Sprint(cli.HomeRevision(r)))
+					t.Add(slices.Concat([]string{r.GetName()}, resource.RouteCells(r), []string{fmt.Sprint(cli.HomeRevision(r))})...)
 				}
 			})
 		})
 	}
 	return cmd
-}
-
-// goesTo is what a route does with its requests; the port of a single service has a column of its own.
-func goesTo(r *pb.Route) string {
-	if r.GetService() != "" {
-		return r.GetService()
-	}
-	return wording.GoesTo(r)
 }
 
 func routeDeleteCommand(a *cli.App) *cobra.Command {
