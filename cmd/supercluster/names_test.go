@@ -46,7 +46,7 @@ func TestNames_ShortAndIndentedCommands(t *testing.T) {
 			t.Errorf("%s: %s", path, problem)
 		}
 	}
-	for _, wrong := range []string{"`federation channel ls` shows", "   supercluster federation stauts", "dc1$ supercluster status --al"} {
+	for _, wrong := range []string{"`federation channel show` shows", "   supercluster federation stauts", "dc1$ supercluster status --al"} {
 		if len(wrongInDocs(root, wrong)) != 1 {
 			t.Errorf("%q is accepted", wrong)
 		}

@@ -31,7 +31,7 @@ func TestVerbs_OtherNouns(t *testing.T) {
 		{"list routes", 2, "`supercluster route list`"},
 		{"instance list", 2, "`supercluster service get SERVICE`"},
 		{"region peer get dc2", 2, "`supercluster region peer list`"},
-		{"federation channel list", 2, "`supercluster federation channels`"},
+		{"federation channel get all", 2, "`supercluster federation channel list`"},
 	} {
 		r.expect(c.code, c.want, c.line)
 	}

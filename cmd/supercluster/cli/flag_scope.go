@@ -32,7 +32,7 @@ var (
 	regionCommands = []string{
 		"status", "members", "upgrade", "backup", "doctor", "support-bundle", "region", "tenant", "proxy list", "proxy status",
 		"federation invite", "federation join",
-		"federation status", "federation links", "federation lag", "federation channels", "federation channel", "federation verify",
+		"federation status", "federation links", "federation lag", "federation channel", "federation verify",
 		"federation import", "federation quarantine", "audit verify", "whoami", "login", "logout", "issuer", "mesh ca",
 	}
 	// tenantCommands are about a tenant as a whole.
@@ -40,7 +40,7 @@ var (
 	// displayCommands change nothing and export nothing. So does every command that has one of displayVerbs as its name.
 	displayCommands = []string{
 		"version", "whoami", "doctor", "upgrade check", "rbac roles", "rbac shared", "secret keys", "import ingress",
-		"region drains", "region readiness", "federation links", "federation lag", "federation channels", "federation quarantine",
+		"region drains", "region readiness", "federation links", "federation lag", "federation quarantine",
 	}
 	displayVerbs = []string{"get", "list", "status", "history", "diff", "verify"}
 	// followCommands only read, or change nothing but this machine. So do the commands named watch or check.

@@ -19,7 +19,7 @@ var kindVerbs = []string{"get", "put", "delete", "history", "diff", "rollback"}
 // verbAliases gives the common verbs to commands that have another name. A key is the end of a
 // command's path.
 var verbAliases = map[string][]string{
-	"list": {"ls"},
+	"list":   {"ls"},
 	"revoke": {"delete"}, "remove": {"delete"}, "unset": {"delete"},
 	"proxy status": {"get"}, "rollout status": {"get", "list", "ls"},
 }
@@ -48,7 +48,7 @@ func Named(commands []*cobra.Command, name string) *cobra.Command {
 
 // listedElsewhere names the commands that show what a noun without a list manages.
 var listedElsewhere = map[string]string{
-	"consumer key": "consumer get CONSUMER", "federation channel": "federation channels", "region": "region peer list",
+	"consumer key": "consumer get CONSUMER", "region": "region peer list",
 	"rbac": "rbac roles", "mesh ca": "mesh ca status",
 }
 

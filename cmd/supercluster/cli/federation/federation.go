@@ -17,13 +17,11 @@ import (
 
 // FederationCommand returns the `federation` command.
 func FederationCommand(a *cli.App) *cobra.Command {
-	channel := cli.Group("channel", "Manage the channels that this region exports to its peers",
-		"  supercluster federation channel put all --class config --select config:shared/", channelPutCommand(a))
 	return cli.Group("federation", "Join regions, and inspect and control the replication between them",
 		"  supercluster federation status\n  supercluster federation lag --watch\n  supercluster federation verify",
 		inviteCommand(a), joinCommand(a),
-		federationStatusCommand(a), linksCommand(a), lagCommand(a), channelsCommand(a), verifyCommand(a),
-		channel, importCommand(a), quarantineCommand(a), supersededCommand(a), retainedCommand(a), replicaCommand(a))
+		federationStatusCommand(a), linksCommand(a), lagCommand(a), channelCommand(a), verifyCommand(a),
+		importCommand(a), quarantineCommand(a), supersededCommand(a), retainedCommand(a), replicaCommand(a))
 }
 
 func federationStatusCommand(a *cli.App) *cobra.Command {
@@ -175,11 +173,19 @@ func channelState(s *pb.ChannelStatus) string {
 	}
 }
 
-func channelsCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "channels", Short: "List the channels that this region exports and imports",
-		Example: "  supercluster federation channels\n  supercluster federation channels -o json", Args: cli.Args(0, 0),
-	}
+// channelCommand lists the channels if it has no subcommand.
+func channelCommand(a *cli.App) *cobra.Command {
+	cmd := listsChannels(a, cli.Group("channel", "List the channels of this region, and manage those that it exports",
+		"  supercluster federation channel list\n  supercluster federation channel put all --class config --select config:shared/",
+		listsChannels(a, &cobra.Command{
+			Use: "list", Short: "List the channels that this region exports and imports",
+			Example: "  supercluster federation channel list -o json", Args: cli.Args(0, 0),
+		}), channelPutCommand(a)))
+	cmd.Aliases = []string{"channels"}
+	return cmd
+}
+
+func listsChannels(a *cli.App, cmd *cobra.Command) *cobra.Command {
 	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		every := func(*pb.ChannelStatus) bool { return true }
