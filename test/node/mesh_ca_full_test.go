@@ -46,7 +46,7 @@ func TestMeshCA_RotationUnderLoad(t *testing.T) {
 	dc1, dc2 := sites[0], sites[1]
 	rotations, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_LEAF_ROTATIONS"), "100"))
 	dc1.must(err)
-	dc1.run("!mesh ca rotate --cert "+dc1.tempFile("empty.pem", ""), "contains no PEM block")
+	dc1.run("!mesh ca rotate --intermediate "+dc1.tempFile("empty.pem", ""), "contains no PEM block")
 	dc1.run("mesh ca status", "no active workload CA")
 	dc1.run("apply -f " + dc1.tempFile("services.yaml", caServices))
 	for _, s := range sites {

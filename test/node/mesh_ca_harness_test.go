@@ -143,12 +143,6 @@ func (s secretSite) userCA(parent *tls.Certificate, name string) tls.Certificate
 // installCA rotates to an intermediate, and returns its key in PEM format.
 func (s secretSite) installCA(ca tls.Certificate, flags string) string {
 	s.t.Helper()
-	return s.installCAWith(ca, flags+" --intermediate %s --intermediate-key %s")
-}
-
-// installCAWith is installCA with flags that have placeholders for the files of the chain and the key.
-func (s secretSite) installCAWith(ca tls.Certificate, flags string) string {
-	s.t.Helper()
 	var chain []byte
 	for _, der := range ca.Certificate {
 		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
@@ -156,6 +150,7 @@ func (s secretSite) installCAWith(ca tls.Certificate, flags string) string {
 	der, err := x509.MarshalPKCS8PrivateKey(ca.PrivateKey)
 	s.must(err)
 	key := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
-	s.run("mesh ca rotate "+fmt.Sprintf(flags, s.tempFile("chain.pem", string(chain)), s.tempFile("key.pem", key)), "CN=root")
+	s.run("mesh ca rotate "+flags+" --intermediate "+s.tempFile("chain.pem", string(chain))+
+		" --intermediate-key "+s.tempFile("key.pem", key), "CN=root")
 	return key
 }

@@ -121,8 +121,6 @@ func TestMeshCA_IntermediateFlags(t *testing.T) {
 	s := startCASites(t, 1, "1h")[0]
 	root := s.userCA(nil, "root")
 	s.installCA(s.userCA(&root, "first"), "--force")
-	s.installCAWith(s.userCA(&root, "second"), "--force --cert %s --key %s")
-	s.run("!mesh ca rotate --key k.pem", "requires --cert")
 	s.run("!mesh ca rotate --intermediate-key k.pem", "requires --intermediate")
 	s.run("!mesh ca rotate --self-signed --intermediate c.pem", "cannot be combined with --self-signed")
 }

@@ -1,8 +1,11 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"crypto/x509"
+	"encoding/pem"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -37,10 +40,7 @@ The region continues the rotation if this command is interrupted; run it again t
 each request.
 
 To use an intermediate of your own root, sign the output of --csr and install the result with --intermediate. If you
-generated the key yourself, add --intermediate-key. See docs/operations/mesh-ca.md.
-
-If no other flag says which CA to use, --cert and --key name the intermediate. To use them as your client certificate
-in a rotation to a self-signed CA, add --self-signed.`,
+generated the key yourself, add --intermediate-key. See docs/operations/mesh-ca.md.`,
 		Example: `  supercluster mesh ca rotate
   supercluster mesh ca rotate --csr > mesh.csr
   supercluster mesh ca rotate --intermediate mesh-chain.pem
@@ -49,7 +49,7 @@ in a rotation to a self-signed CA, add --self-signed.`,
 	}
 	req, f := &pb.RotateMeshCARequest{}, cmd.Flags()
 	f.BoolVar(&req.Csr, "csr", false, "prepare a key, and print a signing request for an intermediate certificate")
-	f.Bool("self-signed", false, "publish a self-signed CA, which is the default without --cert")
+	f.Bool("self-signed", false, "publish a self-signed CA, which is the default without --intermediate")
 	f.String(chainFlag, "", "PEM file with an intermediate certificate and its chain, including the root; - for standard input")
 	f.String(keyFlag, "", "PEM file with the private key of --intermediate, unless --csr prepared it; - for standard input")
 	f.BoolVar(&req.Force, "force", false, "activate the new CA at once; calls fail wherever its root is still missing")
@@ -58,21 +58,14 @@ in a rotation to a self-signed CA, add --self-signed.`,
 	noWait := f.Bool("no-wait", false, "return as soon as the new CA is published")
 	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		chain, key := intermediateFlags(cmd, req)
-		if err := checkRotateFlags(cmd, req, chain, key); err != nil {
+		if err := checkRotateFlags(cmd, req); err != nil {
 			return err
 		}
-		if req.Certificate, err = readPEMFlag(a, cmd, chain); err != nil {
+		if req.Certificate, err = readPEMFlag(a, cmd, chainFlag); err != nil {
 			return err
 		}
-		if req.Key, err = readPEMFlag(a, cmd, key); err != nil {
+		if req.Key, err = readPEMFlag(a, cmd, keyFlag); err != nil {
 			return err
-		}
-		if chain != chainFlag {
-			a.Remark("warning: --cert names the intermediate here, not a client certificate; use --intermediate and --intermediate-key")
-			if err := errors.Join(cmd.Flag(chain).Value.Set(""), cmd.Flag(key).Value.Set("")); err != nil {
-				return err
-			}
 		}
 		req.Options = &pb.WriteOptions{Message: *message}
 		return a.Connect(func(c *cli.Client) error {
@@ -83,33 +76,52 @@ in a rotation to a self-signed CA, add --self-signed.`,
 	return cmd
 }
 
-// intermediateFlags returns the names of the flags that hold the intermediate and its key. These are
-// the global --cert and --key in the command lines where release 0.3.0 accepted them as such.
-func intermediateFlags(cmd *cobra.Command, req *pb.RotateMeshCARequest) (chain, key string) {
-	given := cmd.Flags().Changed
-	explicit := given(chainFlag) || given(keyFlag) || cli.FlagIsSet(cmd, "self-signed") ||
-		req.GetCsr() || req.GetCancel() || req.GetDistrust() && !req.GetForce()
-	if !explicit && (given("cert") || given("key")) {
-		return "cert", "key"
-	}
-	return chainFlag, keyFlag
-}
-
-func checkRotateFlags(cmd *cobra.Command, req *pb.RotateMeshCARequest, chain, key string) error {
+func checkRotateFlags(cmd *cobra.Command, req *pb.RotateMeshCARequest) error {
 	switch {
 	case req.GetCancel():
-		return cli.RejectFlags(cmd, "cannot be combined with --cancel", "csr", chain, key, "self-signed", "force", "distrust", "no-wait")
+		return cli.RejectFlags(cmd, "cannot be combined with --cancel",
+			"csr", chainFlag, keyFlag, "self-signed", "force", "distrust", "no-wait")
 	case req.GetCsr():
-		return cli.RejectFlags(cmd, "cannot be combined with --csr", chain, key, "self-signed", "force", "distrust", "no-wait")
+		return cli.RejectFlags(cmd, "cannot be combined with --csr", chainFlag, keyFlag, "self-signed", "force", "distrust", "no-wait")
 	case req.GetDistrust() && !req.GetForce():
-		return cli.RejectFlags(cmd, "cannot be combined with --distrust, unless --force is given", chain, key, "self-signed", "no-wait")
+		return cli.RejectFlags(cmd, "cannot be combined with --distrust, unless --force is given",
+			chainFlag, keyFlag, "self-signed", "no-wait")
 	case cli.FlagIsSet(cmd, "self-signed"):
-		return cli.RejectFlags(cmd, "cannot be combined with --self-signed", chain, key)
-	case !cli.FlagIsSet(cmd, chain):
-		return cli.RejectFlags(cmd, "requires --"+chain, key)
+		return cli.RejectFlags(cmd, "cannot be combined with --self-signed", chainFlag, keyFlag)
+	case !cli.FlagIsSet(cmd, chainFlag):
+		return cmp.Or(cli.RejectFlags(cmd, "requires --"+chainFlag, keyFlag), checkClientCertificate(cmd))
 	default:
 		return nil
 	}
+}
+
+// checkClientCertificate rejects a CA in --cert. The caller probably meant to install it, and would get a self-signed CA instead.
+func checkClientCertificate(cmd *cobra.Command) error {
+	if !cmd.Flags().Changed("cert") {
+		return nil
+	}
+	path := cmd.Flag("cert").Value.String()
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return mayBeIntermediate("is not a regular file")
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return mayBeIntermediate("cannot be read")
+	}
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if first, err := x509.ParseCertificate(block.Bytes); err == nil {
+			if first.IsCA {
+				return mayBeIntermediate("is a CA")
+			}
+			return nil
+		}
+	}
+	return mayBeIntermediate("contains no certificate")
+}
+
+func mayBeIntermediate(problem string) error {
+	return fault.Field("--cert", "names your client certificate, but %s", problem).
+		WithHint("install an intermediate with --intermediate and --intermediate-key, or add --self-signed")
 }
 
 // readPEMFlag returns the content of the file that a flag names. An empty file is an error, because an
