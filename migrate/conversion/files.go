@@ -50,7 +50,7 @@ func (r *Result) Files(scope document.Scope) ([]*File, error) {
 	current, parts := map[string]*File{}, map[string]int{}
 	documents := r.Documents
 	if r.Builtin { // in a region, others may rely on the names of the services
-		documents = withServicesFile(shortened(documents, r.kept), documents)
+		documents = shortened(documents, r.kept)
 	}
 	short := ""
 	for _, d := range documents {

@@ -82,22 +82,6 @@ func shortened(documents []*Document, kept []string) []*Document {
 	return all
 }
 
-// withServicesFile adds a service without settings if the short form leaves nothing of services.yaml. Scripts apply that
-// file by its name, and `apply` rejects a file without documents.
-func withServicesFile(short, long []*Document) []*Document {
-	inFile := func(d *Document) bool { return groupOf(d.Message) == "services" }
-	// The settings of a service with `to` are new documents, and are in the file of the route.
-	stays := func(d *Document) bool {
-		_, isService := d.Message.(*pb.Service)
-		return inFile(d) && (!isService || slices.Contains(long, d))
-	}
-	if !slices.ContainsFunc(long, inFile) || slices.ContainsFunc(short, stays) {
-		return short
-	}
-	const comment = "Unused: the backends are in `to` in routes.yaml. You can delete this file unless a script names it."
-	return append(short, &Document{Message: &pb.Service{Name: "import-placeholder"}, Comment: comment})
-}
-
 func nameOf(d *Document) string {
 	m := d.Message.ProtoReflect()
 	return m.Get(m.Descriptor().Fields().ByName("name")).String()

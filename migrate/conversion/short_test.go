@@ -35,9 +35,7 @@ func TestFiles_WritesTheShortFormOnlyIfItMeansTheSame(t *testing.T) {
 		}
 		var text []byte
 		for _, f := range files {
-			if !strings.HasPrefix(string(f.Data), "# Unused:") {
-				text = append(text, f.Data...)
-			}
+			text = append(text, f.Data...)
 		}
 		return string(text)
 	}

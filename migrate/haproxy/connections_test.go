@@ -17,7 +17,7 @@ func TestImport_Connections(t *testing.T) {
 		builtin                   bool
 	}{
 		{"", "", "", "gateway service", false},
-		{"", "", "", "gateway upgrades service service", true}, // the second is the placeholder in services.yaml
+		{"", "", "", "gateway upgrades service", true},
 		{"", "", "timeout tunnel 1h", "gateway upgrades service", false},
 		{"", "", "server b b:1 pool-purge-delay 30s\n server c c:1 pool-purge-delay 9s", "gateway service idle_timeout: 9s", false},
 		{"", "", adjustRequests, "gateway service", false},

@@ -23,7 +23,7 @@ func TestImport_Operations(t *testing.T) {
 		{web + "use_backend b if { path /b }\nbackend b\n server a a:1 ssl verify none sni req.hdr(host)", "", "sni:", 1},
 		{web + "http-reuse always\n" + monitor + "if { nbsrv lt 1 }", "service: web", "to:", 0},
 		{"defaults\n mode http\n http-reuse always\nfrontend f\n bind :80\n default_backend b\nbackend b\n server a " +
-			"10.0.0.1:80", "to: ", "kind: service\nname: f-b", 0},
+			"10.0.0.1:80", "to: ", "kind: service", 0},
 		{web + "stats uri /s\n stats http-request deny if { rand(2) eq 0 }", "-closed", "", 1},
 		{web + "\nlisten s\n mode tcp\n bind :9\n stats enable", "", "/status", 0},
 		{web + monitor + "if { nbsrv lt 2 }", "need=web:2", "", 0},
