@@ -44,13 +44,7 @@ func (a *App) Print(m proto.Message, show func(*Table)) error {
 	if a.Flags.Output == OutputTable {
 		var t Table
 		show(&t)
-		if err := t.write(a.Out, a.colour); err != nil {
-			return err
-		}
-		for _, r := range t.remarks {
-			fmt.Fprintln(a.Err, r)
-		}
-		return nil
+		return t.write(a.Out, a.colour)
 	}
 	data, err := APIJSON(m)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 )
 
@@ -17,8 +16,6 @@ type Table struct {
 	Rows   [][]string
 	// Notes are printed below the rows.
 	Notes []string
-	// remarks go to the error output: scripts take the revision of a write from the text that the command prints.
-	remarks []string
 }
 
 // Add appends a row.
@@ -27,14 +24,6 @@ func (t *Table) Add(cells ...string) { t.Rows = append(t.Rows, cells) }
 // Note appends a line below the rows.
 func (t *Table) Note(format string, args ...any) {
 	t.Notes = append(t.Notes, lines(format, args...))
-}
-
-// Version reports the version and creation revision of a record on the standard error. Older
-// servers do not return them.
-func (t *Table) Version(name string, m *pb.Meta) {
-	if m.GetVersion() != 0 {
-		t.remarks = append(t.remarks, lines("%s: version %d, created at revision %d", name, m.GetVersion(), m.GetCreateRevision()))
-	}
 }
 
 func (t *Table) write(w io.Writer, color bool) error {

@@ -77,7 +77,6 @@ func servicePutCommand(a *cli.App) *cobra.Command {
 			}
 			return a.Print(r, func(t *cli.Table) {
 				t.Note("service %s defined, revision %s", args[0], cli.WrittenAt(r.GetHeader()))
-				t.Version("service "+args[0], r.GetService().GetMeta())
 			})
 		})
 	}

@@ -68,7 +68,6 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 			}
 			return a.Print(r, func(t *cli.Table) {
 				t.Note("%s: revision %s", args[0], cli.WrittenAt(r.GetHeader()))
-				t.Version(args[0], r.GetConfig().GetMeta())
 			})
 		})
 	}

@@ -189,7 +189,6 @@ func configRollbackCommand(a *cli.App) *cobra.Command {
 			}
 			return a.Print(r, func(t *cli.Table) {
 				t.Note("%s: rolled back to revision %d as revision %s", args[0], to, cli.WrittenAt(r.GetHeader()))
-				t.Version(args[0], r.GetConfig().GetMeta())
 			})
 		})
 	}

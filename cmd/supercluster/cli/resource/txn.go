@@ -96,7 +96,6 @@ func txnTable(t *cli.Table, request *pb.TxnRequest, r *pb.TxnResponse) {
 		switch op := ops[i].GetOp().(type) {
 		case *pb.TxnOp_Put_:
 			t.Note("put %s", op.Put.GetName())
-			t.Version(op.Put.GetName(), result.GetConfig().GetMeta())
 		case *pb.TxnOp_Delete_:
 			t.Note("delete %s: %d", op.Delete.GetName(), result.GetDeleted())
 		case *pb.TxnOp_Get_:
