@@ -59,11 +59,11 @@ func (c *copier) plan(ctx context.Context) ([]version, error) {
 		c.item.Result = Unchanged
 		c.item.note("the secret here has the same value, and keeps its own settings")
 	case imported && state != secretspec.Active:
-		c.item.skip("the imported version is %s here (%s)", state, overwriteHint)
+		c.item.skipUnlessOverwritten("the imported version is %s here", state)
 	case imported && !compared:
-		c.item.skip("it was imported before; detecting a change in KV version 1 requires reveal (%s)", overwriteHint)
+		c.item.skipUnlessOverwritten("it was imported before; detecting a change in KV version 1 requires reveal")
 	case seen && !imported:
-		c.item.skip("%s (%s)", changedHere, overwriteHint)
+		c.item.skipUnlessOverwritten(changedHere)
 	case !versioned && copied != nil:
 		return nil, c.skipIfOnlyChangedHere(ctx, copied)
 	default:
@@ -82,9 +82,9 @@ func (c *copier) skipIfOnlyChangedHere(ctx context.Context, copied *pb.SecretVer
 	case err != nil:
 		return err
 	case stored == nil:
-		c.item.skip("it has changed here since the import; detecting a change in KV version 1 requires reveal (%s)", overwriteHint)
+		c.item.skipUnlessOverwritten("it has changed here since the import; detecting a change in KV version 1 requires reveal")
 	case equal(stored, c.newest.value):
-		c.item.skip("%s (%s)", changedHere, overwriteHint)
+		c.item.skipUnlessOverwritten(changedHere)
 	default:
 		return fault.New(fault.Exists, "it has changed both here and in Vault since the import").WithHint(overwriteHint)
 	}
@@ -125,6 +125,7 @@ func (c *copier) planUnreadable(mayWrite bool, last origin) []version {
 		return nil // write deletes it
 	}
 	if c.item.Result = Skipped; active {
+		c.item.differs = true
 		c.item.note("the secret here is still readable")
 	}
 	return nil

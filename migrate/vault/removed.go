@@ -47,12 +47,12 @@ func (s *scan) reportRemoved(ctx context.Context) error {
 func (s *scan) addRemoved(path, name, reason string) {
 	if slices.Contains(s.Paths, path) { // the path has already failed
 		if i := slices.IndexFunc(s.report.Items, func(item Item) bool { return item.Source == path }); i >= 0 {
-			s.report.Items[i].Name = name
+			s.report.Items[i].Name, s.report.Items[i].differs = name, true
 			s.report.Items[i].note("the imported secret here is still readable")
 			return
 		}
 	}
-	s.report.Items = append(s.report.Items, Item{Source: path, Name: name, Result: Skipped, Reason: reason})
+	s.report.Items = append(s.report.Items, Item{Source: path, Name: name, Result: Skipped, Reason: reason, differs: true})
 }
 
 // sourceOf returns the entry from which an import with these options has copied a readable secret.

@@ -86,6 +86,12 @@ func (i *Item) skip(format string, args ...any) {
 	i.note(format, args...)
 }
 
+// skipUnlessOverwritten skips a secret whose value here may not be that of Vault.
+func (i *Item) skipUnlessOverwritten(format string, args ...any) {
+	i.differs = true
+	i.skip("%s (%s)", fmt.Sprintf(format, args...), overwriteHint)
+}
+
 func (i *Item) fail(err error) {
 	i.Result, i.New, i.Verified, i.err = Failed, false, false, err
 	if e, ok := fault.As(err); ok {

@@ -2,7 +2,6 @@ package vault
 
 import (
 	"context"
-	"strings"
 
 	"supercluster/internal/base/fault"
 )
@@ -25,13 +24,10 @@ func (i *Item) isDifference() bool {
 	switch i.Result {
 	case Copied:
 		return true
-	case Unchanged:
+	case Unchanged, Skipped:
 		return i.differs
 	case Failed:
 		return fault.Is(i.err, fault.Exists) || fault.Is(i.err, fault.Conflict) || i.Access != nil && len(i.Access.Gains) > 0
-	case Skipped:
-		// An import leaves such a secret alone, although its value here is not that of Vault.
-		return i.differs || strings.Contains(i.Reason, overwriteHint) || strings.Contains(i.Reason, "here is still readable")
 	}
 	return false
 }
