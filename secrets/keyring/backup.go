@@ -3,7 +3,6 @@ package keyring
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -83,8 +82,8 @@ func (r *Ring) BackupWarning() string {
 	if r == nil {
 		return ""
 	}
-	if warning := r.status().Warning; strings.HasSuffix(warning, backupsNeedKey) {
-		return warning
+	if s := r.status(); s.backupsAtRisk {
+		return s.Warning
 	}
 	return ""
 }

@@ -68,18 +68,18 @@ func (r *Ring) Check(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	var warning string
+	var found warning
 	var blocked *fault.Error
 	switch {
 	case m.revision == 0:
-		blocked, warning = r.checkWithoutRing(ctx), r.checkHeld()
+		blocked, found.text = r.checkWithoutRing(ctx), r.checkHeld()
 	case m.err == nil:
-		warning = checkRestart(ctx, r.loadKeys().afterRestart(), m)
+		found = checkRestart(ctx, r.loadKeys().afterRestart(), m)
 		m.sets.Clear() // forgets the keys of deleted tenants
 	}
 	if ctx.Err() == nil {
 		r.blocked.Store(blocked)
-		r.warning.Store(&warning)
+		r.warning.Store(&found)
 		r.announce()
 	}
 }
@@ -105,11 +105,22 @@ func (r *Ring) checkWithoutRing(ctx context.Context) *fault.Error {
 	return nil
 }
 
+// warning is a problem that does not seal the running node; see Status.
+type warning struct {
+	text          string
+	backupsAtRisk bool
+}
+
 // checkRestart returns the warning of an unsealed node.
-func checkRestart(ctx context.Context, keys *Keys, m *master) string {
+func checkRestart(ctx context.Context, keys *Keys, m *master) warning {
 	if _, err := keys.unwrap(ctx, m.current.stored); err != nil {
-		return explain(fault.Sealed, "a restart would seal this node", err).Text() + backupsNeedKey
+		return warning{text: explain(fault.Sealed, "a restart would seal this node", err).Text() + backupsNeedKey, backupsAtRisk: true}
 	}
+	return warning{text: checkKeys(keys, m)}
+}
+
+// checkKeys returns the warning about keys that do decrypt the master key.
+func checkKeys(keys *Keys, m *master) string {
 	if keys.Problem != nil {
 		return asFault(keys.Problem).Text()
 	}

@@ -50,7 +50,7 @@ type Ring struct {
 	candidate atomic.Pointer[unwrapped]
 	// blocked is the reason why this node cannot create the ring.
 	blocked atomic.Pointer[fault.Error]
-	warning atomic.Pointer[string]
+	warning atomic.Pointer[warning]
 
 	checking    lock
 	reported    report // guarded by checking
@@ -70,7 +70,7 @@ func New(cfg Config) *Ring {
 		ready: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
 	r.master.Store(&master{})
-	r.warning.Store(new(string))
+	r.warning.Store(&warning{})
 	r.loadKeys()
 	return r
 }

@@ -18,6 +18,8 @@ type Status struct {
 	Sealed *fault.Error
 	// Warning describes a problem that does not seal the running node.
 	Warning string
+	// backupsAtRisk is set if Warning says that the configured keys cannot open new backups.
+	backupsAtRisk bool
 	// KeyID identifies the key in `secrets.key`, and KMS the key in `secrets.kms`.
 	KeyID, KMS string
 }
@@ -35,7 +37,8 @@ func (r *Ring) status() Status {
 		s.Sealed = r.blocked.Load()
 	}
 	if s.Sealed == nil {
-		s.Warning = *r.warning.Load()
+		w := r.warning.Load()
+		s.Warning, s.backupsAtRisk = w.text, w.backupsAtRisk
 	}
 	if keys.Key != nil {
 		s.KeyID = keys.Key.ID()
