@@ -10,13 +10,6 @@ import (
 	"supercluster/internal/base/fault"
 )
 
-// noCredentials starts the message of a server for a caller without credentials. Other messages of
-// the same kind, such as that of a failed login, are passed on.
-const noCredentials = "the caller is not authenticated"
-
-// noPlaintext ends the message for a port that expects TLS or another protocol.
-const noPlaintext = "does not accept plaintext gRPC"
-
 // cannotEncode starts the message for a request that gRPC cannot encode. That error has the same code as a
 // stream that is reset, but is permanent.
 const cannotEncode = "grpc: error while marshaling: "
@@ -54,9 +47,9 @@ func (c *Client) convert(at int, err error, write bool) error {
 	}
 	e, ok := fault.As(err)
 	switch {
-	case ok && e.Kind == fault.Unauthenticated && anonymous && (!fromServer(e) || strings.HasPrefix(e.Message, noCredentials)):
+	case ok && e.Kind == fault.Unauthenticated && anonymous && (!fromServer(e) || e.Reason == fault.NoCredentials):
 		return fault.New(fault.Unauthenticated, "%s requires a client certificate or a token", server).
-			WithHint("%s", cmp.Or(hints.Credentials, hints.TLS))
+			WithReason(fault.NoCredentials, nil).WithHint("%s", cmp.Or(hints.Credentials, hints.TLS))
 	case !ok || fromServer(e):
 		return err
 	case strings.HasPrefix(text, cannotEncode) && strings.Contains(text, "invalid UTF-8"):
@@ -76,14 +69,16 @@ func (c *Client) convert(at int, err error, write bool) error {
 		if !found {
 			why = text
 		}
-		return fault.New(fault.Unauthenticated, "TLS with %s failed: %s", server, strings.TrimSuffix(why, `"`)).WithHint("%s", hints.TLS)
+		return fault.New(fault.Unauthenticated, "TLS with %s failed: %s", server, strings.TrimSuffix(why, `"`)).
+			WithReason(fault.TLSFailed, nil).WithHint("%s", hints.TLS)
 	case strings.Contains(text, "dialing"):
 		_, why, _ := strings.Cut(text, "dialing: ")
 		return &fault.Error{Kind: fault.Unavailable, Message: "cannot reach " + server + ": " + strings.TrimSuffix(why, `"`), Hint: hints.Unreachable}
 	case unsent && timedOut(text):
 		return fault.New(fault.Unavailable, "%s is not responding; nothing was changed", server).WithHint("%s", hints.Unresponsive)
 	case strings.Contains(text, "server preface") && !secure:
-		return fault.New(fault.Unauthenticated, "%s %s", server, noPlaintext).WithHint("%s", hints.Plaintext)
+		return fault.New(fault.Unauthenticated, "%s does not accept plaintext gRPC", server).
+			WithReason(fault.PlaintextRejected, nil).WithHint("%s", hints.Plaintext)
 	case anonymous && !c.accepted.Load():
 		// The server rejects the client after the handshake, so its alert may be lost in the close.
 		return fault.New(fault.Unauthenticated, "TLS with %s failed: the server closed the connection", server).WithHint("%s", hints.TLS)

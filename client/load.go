@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -138,8 +137,7 @@ func (r *receiver) load(t *target) error {
 func transient(err error) bool {
 	if e, ok := fault.As(err); ok && e.Kind == fault.Unauthenticated {
 		// A proxy without a backend closes the connection, which is reported with this kind.
-		return e.Err == nil && !strings.Contains(e.Message, "tls: ") && !strings.Contains(e.Message, "x509: ") &&
-			!strings.Contains(e.Message, "requires a client certificate")
+		return e.Err == nil && e.Reason != fault.TLSFailed && e.Reason != fault.NoCredentials
 	}
 	return err != nil && Temporary(err)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -142,7 +141,7 @@ func (r *receiver) explain(err error) error {
 		return fault.New(fault.Unavailable, "%s closed the stream", r.server())
 	}
 	err = concise(r.client.convert(r.at, err, false))
-	if e, ok := fault.As(err); ok && e.Hint == "" && strings.HasSuffix(e.Message, noPlaintext) {
+	if e, ok := fault.As(err); ok && e.Hint == "" && e.Reason == fault.PlaintextRejected {
 		return e.WithHint("use the gRPC port, which is 8502 by default, and set Config.TLS if the server requires TLS")
 	}
 	return err

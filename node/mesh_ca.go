@@ -48,7 +48,8 @@ func keyless(ctx context.Context, ring *keyring.Ring) error {
 	case ring.Status(ctx).Sealed == nil: // no key has ever been configured
 		return why
 	default:
-		return fault.New(fault.Unavailable, "%s: %s", meshca.AllSealed, why.Message).WithHint("%s", why.Hint)
+		return fault.New(fault.Unavailable, "no node of the region is unsealed: %s", why.Message).
+			WithReason(fault.AllSealed, nil).WithHint("%s", why.Hint)
 	}
 }
 

@@ -307,8 +307,12 @@ func (v *View) meetsSchemas(field string, in NamespaceKey, name string, f pb.For
 			continue
 		}
 		if err := format.Validate(s.Message, f, value); err != nil {
-			return fault.Field(valid.Nested(field, "value"), "%s violates schema %q: %s", valid.Quote(name), s.Message.GetName(), err).
+			wrong := fault.Field(valid.Nested(field, "value"), "%s violates schema %q: %s", valid.Quote(name), s.Message.GetName(), err).
 				WithHint("supercluster get schema %s", s.Message.GetName())
+			if cause, ok := fault.As(err); ok {
+				return wrong.WithReason(cause.Reason, cause.Details)
+			}
+			return wrong
 		}
 	}
 	return nil

@@ -122,11 +122,13 @@ func checkConsumerKey(field string, k *pb.ConsumerKey, before []*pb.ConsumerKey)
 // takes the credentials for neither.
 func distinctConsumer(v *View, in NamespaceKey, m *pb.Consumer) error {
 	if other := otherHolder(v, in, usernameIndex(Username(m)), m); other != "" {
-		return fault.Field("consumer.username", "%s is already used by consumer %q", valid.Quote(Username(m)), other).WithHint("choose another username")
+		return fault.Field("consumer.username", "%s is already used by consumer %q", valid.Quote(Username(m)), other).
+			WithReason(fault.Taken, fault.Details{"name": other}).WithHint("choose another username")
 	}
 	for i, k := range m.GetKeys() {
 		if other := otherHolder(v, in, keyHashIndex(k.GetHash()), m); other != "" {
-			return fault.Field(valid.Indexed("consumer.keys", i), "is already a key of consumer %q", other).WithHint("use a separate key for each consumer")
+			return fault.Field(valid.Indexed("consumer.keys", i), "is already a key of consumer %q", other).
+				WithReason(fault.Taken, fault.Details{"name": other}).WithHint("use a separate key for each consumer")
 		}
 	}
 	return nil

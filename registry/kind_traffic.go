@@ -205,6 +205,7 @@ func onlyOne(v *View, kind record.Kind, in NamespaceKey, m TrafficPolicy) error 
 		return nil
 	}
 	return fault.Field(kind.Name()+".target", "already has the %s policy %q", kind.Name(), first.Policy.GetName()).
+		WithReason(fault.Taken, fault.Details{"name": first.Policy.GetName()}).
 		WithHint("update that policy, or delete it first: supercluster delete %s %s", kind.Name(), first.Policy.GetName())
 }
 

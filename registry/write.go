@@ -273,7 +273,7 @@ func tenancyFault(op record.Op, status record.Status) error {
 	case record.StatusNotFound:
 		return fault.New(fault.NotFound, "there is no %s", what)
 	case record.StatusNotEmpty:
-		return fault.New(fault.Conflict, "%s is not empty", what).WithHint("%s", hint)
+		return fault.New(fault.Conflict, "%s is not empty", what).WithReason(fault.NotEmpty, nil).WithHint("%s", hint)
 	default:
 		return nil
 	}

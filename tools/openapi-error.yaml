@@ -14,6 +14,14 @@
                 hint:
                     type: string
                     description: A suggestion for how to fix the error.
+                reason:
+                    type: string
+                    description: A stable code that tells errors of one kind apart, as listed in docs/reference/errors.md. Most errors have none.
+                details:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: The values that go with the reason code.
                 revision:
                     type: string
                     description: Depending on the error kind, the oldest retained revision (compacted), the latest revision (future-revision), the current revision of the record (conflict) or the revision to resume from (slow-consumer).

@@ -58,6 +58,7 @@ func Identify(lists Lists, isRegion func(string) bool) func(ctx context.Context)
 		}
 		if id := workload.AnyID(leaf.URIs); id != "" {
 			return access.Principal{}, fault.New(fault.Unauthenticated, "the caller is not authenticated: the workload certificate of %s is valid only in the mesh", id).
+				WithReason(fault.NoCredentials, nil).
 				WithHint("use a token, or a client certificate from `supercluster tls issue`")
 		}
 		return principalOf(leaf, func(kind access.NameKind, name string) grant {

@@ -16,6 +16,7 @@ func Loopback(open func() bool, failures *Failures) func(context.Context) (acces
 		}
 		failures.Count(ctx, ReasonMissing)
 		return access.Principal{}, fault.New(fault.Unauthenticated, "the caller is not authenticated: this region requires a token, because `supercluster rbac init` has been run").
+			WithReason(fault.NoCredentials, nil).
 			WithHint("send a token with --token-file, SUPERCLUSTER_TOKEN or `Authorization: Bearer`; if all administrator tokens are lost, run `supercluster rbac reset` on a node")
 	}
 }

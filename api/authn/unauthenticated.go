@@ -33,6 +33,7 @@ const (
 // NoCredentialError returns the error for a call over TLS with neither a token nor a certificate.
 func NoCredentialError() error {
 	return fault.New(fault.Unauthenticated, "the caller is not authenticated: it presented no certificate signed by this server's CA, and no token").
+		WithReason(fault.NoCredentials, nil).
 		WithHint("send a token with --token-file or `Authorization: Bearer`, or use a client certificate whose name is listed in operators, readers or proxies")
 }
 

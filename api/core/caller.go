@@ -66,7 +66,7 @@ func (c *Caller) Forwarded() bool { return c.Admission != nil }
 // Decide authorizes a request of the call, and records the result for Decided.
 func (c *Caller) Decide(r access.Request) error {
 	if d := c.record(r, false); !d.Allow {
-		return c.denial(d.Reason)
+		return c.denial(r, d.Reason)
 	}
 	if c.OnTenant == nil || r.Tenant == "" || r.Tenant == access.AllTenants || c.charged.Swap(true) {
 		return nil
@@ -74,18 +74,26 @@ func (c *Caller) Decide(r access.Request) error {
 	return c.OnTenant(c, r.Tenant)
 }
 
-func (c *Caller) denial(reason string) error {
+func (c *Caller) denial(r access.Request, reason string) error {
+	details := fault.Details{"caller": c.Principal.Name}
+	if c.Principal.Role == access.RoleAnonymous && r.Tenant != "" && r.Tenant != access.AllTenants && !access.RegionOnly(r.Verb, r.Kind) {
+		details["tenant"] = r.Tenant
+		if r.Namespace != "" {
+			details["namespace"] = r.Namespace
+		}
+	}
+	denied := fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, reason).WithReason(fault.MissingPermission, details)
 	switch {
 	case c.Forwarded():
-		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, reason).WithHint("%s", c.Admission())
+		return denied.WithHint("%s", c.Admission())
 	case !c.Principal.Authenticated():
 		return fault.New(fault.Unauthenticated, "the caller is not authenticated: %s", reason).
+			WithReason(fault.NoCredentials, nil).
 			WithHint("send a token, or use a client certificate whose name is listed in operators, readers or proxies")
 	case c.Principal.Identity != nil:
-		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, reason).
-			WithHint("`supercluster whoami` shows your roles; an administrator can grant the permission with a binding")
+		return denied.WithHint("`supercluster whoami` shows your roles; an administrator can grant the permission with a binding")
 	default:
-		return fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, reason)
+		return denied
 	}
 }
 

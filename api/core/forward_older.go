@@ -19,7 +19,7 @@ func explainOlder(err error, home federation.Home, call *federation.ForwardedCal
 	switch {
 	case !ok:
 		return err
-	case e.Kind == fault.Unsupported && strings.HasPrefix(e.Message, "there is no method "):
+	case e.Reason == fault.UnknownMethod:
 		return fault.Wrap(fault.Unsupported, err, "region %q runs a version that does not support this call", home.Name).
 			WithHint("upgrade that region, or use a kind-specific command such as `config put`")
 	case e.Kind == fault.Unsupported && strings.HasSuffix(e.Message, " is not forwarded"): // it does not know the kind

@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -40,6 +41,7 @@ func (w *Writes) Recall(ctx context.Context, tenant string, o *pb.WriteOptions) 
 	}
 	if first.Hash != op.RequestHash {
 		return nil, fault.New(fault.Conflict, "the request ID was already used for a different request, at revision %d", first.Revision).
+			WithReason(fault.RequestIDReused, fault.Details{"revision": fmt.Sprint(first.Revision)}).
 			WithHint("nothing was changed; use a new request ID for each write")
 	}
 	return &pb.WriteHeader{Revision: w.cfg.Views.View().At().Of(record.ShardSystem), Duplicate: true}, nil

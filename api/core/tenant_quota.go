@@ -157,6 +157,7 @@ func (q *TenantQuotas) chargeRequest(c *Caller, tenant string) error {
 	l.mu.Unlock()
 	l.delayRejection()
 	return fault.New(fault.Busy, "quota exceeded for tenant %q: max-requests is %d per second on each node, and all of them are used", tenant, limit).
+		WithReason(fault.QuotaExceeded, fault.Details{"limit": record.LimitRequests.String()}).
 		WithHint("send fewer requests, or %s", raiseHint(tenant, record.LimitRequests)).
 		WithRetryAfter(max(time.Second/time.Duration(limit), time.Millisecond))
 }
@@ -201,6 +202,7 @@ func (q *TenantQuotas) open(tenant string, what record.Limit) (release func(), e
 	if limit := l.quota[what]; limit > 0 && l.open[what] >= limit {
 		l.rejected[what]++
 		return nil, fault.New(fault.Exhausted, "quota exceeded for tenant %q: max-%s is %d on each node, and the usage on this node is %d", tenant, what, limit, l.open[what]).
+			WithReason(fault.QuotaExceeded, fault.Details{"limit": what.String()}).
 			WithHint("close some of them, or %s", raiseHint(tenant, what))
 	}
 	l.open[what]++
@@ -220,6 +222,7 @@ func (q *TenantQuotas) rejectedWrite(op record.Op, res record.Result) error {
 			l.rejected[what]++
 			l.mu.Unlock()
 			return fault.New(fault.Exhausted, "quota exceeded for tenant %q: %s", tenant, res.Detail).
+				WithReason(fault.QuotaExceeded, fault.Details{"limit": what.String()}).
 				WithHint("delete what is not needed, or %s", raiseHint(tenant, what)).WithRevision(res.Revision)
 		}
 	}

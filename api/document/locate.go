@@ -2,7 +2,6 @@ package document
 
 import (
 	"bytes"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -10,14 +9,9 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-)
-
-// The position of an error is taken from its message, because that is all that the home region of
-// an entry returns if it runs an earlier version.
-var (
-	formatError = regexp.MustCompile(`^is not valid [\w-]+: line (\d+)(?:, column (\d+))?`)
-	schemaError = regexp.MustCompile(`^".* violates schema "[^"]*": at '(.*?)': (?:additional properties '(.*?)')?`)
 )
 
 // Locate sets the line and column of an error about the value of a config entry. It leaves other
@@ -26,16 +20,16 @@ func Locate(e *pb.DocumentError, entry *pb.Config) {
 	if entry == nil || !strings.HasSuffix(e.GetField(), "config.value") {
 		return
 	}
-	if m := formatError.FindStringSubmatch(e.GetMessage()); m != nil {
-		e.Line, e.Column = number(m[1]), number(m[2])
+	cause := status.FromDocument(e)
+	if cause.Reason == fault.MalformedValue {
+		e.Line, e.Column = number(cause.Details["line"]), number(cause.Details["column"])
 		return
 	}
-	m := schemaError.FindStringSubmatch(e.GetMessage())
-	if m == nil {
+	if cause.Reason != fault.SchemaViolation {
 		return
 	}
 	// Only a value that has passed the limits of its format is checked against a schema.
-	pointer, value := m[1]+"/"+m[2], bytes.TrimPrefix(entry.GetValue(), []byte(syntax.Mark))
+	pointer, value := cause.Details["pointer"]+"/"+cause.Details["property"], bytes.TrimPrefix(entry.GetValue(), []byte(syntax.Mark))
 	if entry.GetFormat() == pb.Format_FORMAT_TOML {
 		e.Line = uint32(lineInTOML(value, pointer))
 	} else if entry.GetFormat() == pb.Format_FORMAT_JSON || entry.GetFormat() == pb.Format_FORMAT_YAML {

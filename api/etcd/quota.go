@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"strings"
 	"sync"
 	"time"
 
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
 	"supercluster/api/status"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
@@ -91,13 +91,15 @@ func (api *API) Failed(caller *core.Caller, err error) {
 	if !errors.Is(err, keyspace.ErrNoSpace) {
 		return
 	}
-	reason := status.Public(err).Message
+	e := status.Public(err)
 	for _, limit := range [...]record.Limit{record.LimitEntries, record.LimitBytes} {
-		if !strings.Contains(reason, " max-"+limit.String()+" ") {
+		if e.Reason != fault.QuotaExceeded || e.Details["limit"] != limit.String() {
 			continue
 		}
 		if now, err := api.tenantCounters(caller.Selected); err == nil {
-			api.rejected.add(caller.Selected, rejection{at: time.Now(), reason: reason, limit: limit, used: now.Usage[limit], allowed: now.Quota[limit]})
+			api.rejected.add(caller.Selected, rejection{
+				at: time.Now(), reason: e.Message, limit: limit, used: now.Usage[limit], allowed: now.Quota[limit],
+			})
 		}
 	}
 }

@@ -9476,6 +9476,11 @@ components:
                     items:
                         type: string
                     description: Warnings about policies whose target was deleted.
+                warning_reasons:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/WarningReason'
+                    description: The reason codes of those warnings that have one.
         DeleteRouteResponse:
             type: object
             properties:
@@ -9807,6 +9812,11 @@ components:
                     items:
                         type: string
                     description: Warnings as in PutResourceResponse, for the state after all documents are written.
+                warning_reasons:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/WarningReason'
+                    description: The reason codes of those warnings that have one.
             description: DocumentCheck is the result of validating one document.
         DocumentError:
             type: object
@@ -9829,6 +9839,14 @@ components:
                     type: integer
                     description: The column of the error in characters, counted from 1, or 0 if it is unknown.
                     format: uint32
+                reason:
+                    type: string
+                    description: One of the reason codes in docs/reference/errors.md. Empty if the error has none.
+                details:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: The values that go with the reason code.
             description: DocumentError has the fields of an API error, and the position of the error in a text.
         Drain:
             type: object
@@ -14603,6 +14621,9 @@ components:
                 guests:
                     type: boolean
                     description: True if the server can serve the proxies of other regions. A server of an earlier release never sets it.
+                mesh_problem_reason:
+                    type: string
+                    description: The reason code of `mesh_problem`, if it has one.
         MatchingRoute:
             type: object
             properties:
@@ -19405,6 +19426,14 @@ components:
                 hint:
                     type: string
                     description: A suggestion for how to fix the error.
+                reason:
+                    type: string
+                    description: A stable code that tells errors of one kind apart, as listed in docs/reference/errors.md. Most errors have none.
+                details:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: The values that go with the reason code.
                 revision:
                     type: string
                     description: Depending on the error kind, the oldest retained revision (compacted), the latest revision (future-revision), the current revision of the record (conflict) or the revision to resume from (slow-consumer).
@@ -20968,6 +20997,21 @@ components:
                          Default: `block`.
                     format: enum
             description: A custom firewall rule.
+        WarningReason:
+            type: object
+            properties:
+                warning:
+                    type: string
+                    description: The text of the warning, as in `warnings`.
+                reason:
+                    type: string
+                    description: One of the codes in docs/reference/errors.md.
+                details:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: The values that go with the code.
+            description: WarningReason gives the reason code of a warning.
         WatchChangesResponse:
             type: object
             properties:

@@ -12,7 +12,8 @@ import (
 	"supercluster/registry/access"
 )
 
-var errRequestIDReused = fault.New(fault.Conflict, "the request ID was already used for another operation")
+var errRequestIDReused = fault.New(fault.Conflict, "the request ID was already used for another operation").
+	WithReason(fault.RequestIDReused, nil)
 
 // propose has the region apply an operation on behalf of the caller.
 func (s Space) propose(ctx context.Context, at place, op record.Op, options *pb.WriteOptions) (record.Result, error) {
@@ -113,7 +114,8 @@ func (k *Keys) confirm(at place, op *record.Op, result record.Result) error {
 		if err != nil || found && l.TTL == op.Grant.TTL && l.Release == op.Grant.Release {
 			return err
 		}
-		return fault.New(fault.Conflict, "the request ID was already used for another operation, or for a lease that has ended").WithHint("use a new request ID")
+		return fault.New(fault.Conflict, "the request ID was already used for another operation, or for a lease that has ended").
+			WithReason(fault.RequestIDReused, nil).WithHint("use a new request ID")
 	case op.Revoke != nil:
 		if _, found, err := state.ReadLease(snap.rows, op.Revoke.Lease); err != nil || !found {
 			return err

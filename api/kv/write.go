@@ -45,7 +45,8 @@ func write[R any](
 		case !result.Succeeded:
 			return none, errCondition(conditions)
 		case len(result.Results) == 0:
-			return none, fault.New(fault.Conflict, "the request ID was already used for another operation")
+			return none, fault.New(fault.Conflict, "the request ID was already used for another operation").
+				WithReason(fault.RequestIDReused, nil)
 		}
 		return respond(s.writeHeader(req, result.Revision, result.Duplicate), result.Results[0])
 	})

@@ -89,7 +89,9 @@ func documentError(err error) *pb.DocumentError {
 		return nil
 	}
 	e := status.Public(err)
-	return &pb.DocumentError{Kind: e.Kind.String(), Field: e.Field, Message: e.Message, Hint: e.Hint}
+	return &pb.DocumentError{
+		Kind: e.Kind.String(), Field: e.Field, Message: e.Message, Hint: e.Hint, Reason: string(e.Reason), Details: e.Details,
+	}
 }
 
 // remoteItems are the indexes of the items of one tenant that another region writes.

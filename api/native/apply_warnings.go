@@ -5,6 +5,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 )
@@ -55,9 +57,13 @@ func (api *API) warnOfItems(ctx context.Context, v *registry.View, items []accep
 			}
 			continue
 		case *pb.Route:
-			x.result.Warnings = api.routeWarnings(ctx, v, m, overlaps[x.NamespaceKey])
+			all := api.routeWarnings(ctx, v, m, overlaps[x.NamespaceKey])
+			x.result.Warnings, x.result.WarningReasons = fault.Texts(all), status.WarningReasons(all)
 		default:
 			x.result.Warnings = api.warningsOf(ctx, v, x.Resource())
+		}
+		if s, ok := x.Message.(*pb.Service); ok && api.hasLocalBackends(v, s) {
+			x.result.WarningReasons = status.WarningReasons([]fault.Warning{{Text: registry.TakeoverWarning, Reason: fault.LocalBackends}})
 		}
 		x.result.Warnings = append(x.result.Warnings, ofVersions(x.Resource())...)
 		x.result.Warnings = append(x.result.Warnings, ir.ReconnectWarnings(api.cfg.Views.View(), v, x.Ref)...)

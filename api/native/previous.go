@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"fmt"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -23,5 +24,6 @@ func (s configService) checkDuplicate(ctx context.Context, done *core.Written) e
 		return nil
 	}
 	return fault.New(fault.Conflict, "the request ID was already used for a different request, at revision %d", first).
+		WithReason(fault.RequestIDReused, fault.Details{"revision": fmt.Sprint(first)}).
 		WithHint("nothing was changed; use a new request ID for each write")
 }

@@ -86,7 +86,7 @@ func (p proxyService) MakeBootstrap(ctx context.Context, _ *pb.MakeBootstrapRequ
 		err := problem(ctx)
 		resp.Mesh = err == nil
 		if e, ok := fault.As(err); ok {
-			resp.MeshProblem = e.Text()
+			resp.MeshProblem, resp.MeshProblemReason = e.Text(), string(e.Reason)
 		}
 	}
 	return resp, nil

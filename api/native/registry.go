@@ -159,7 +159,7 @@ func (r registryService) DeleteService(ctx context.Context, req *pb.DeleteServic
 	if err != nil {
 		return nil, err
 	}
-	return &pb.DeleteServiceResponse{Header: header, Warnings: r.api.leftBehind(ref)}, nil
+	return &pb.DeleteServiceResponse{Header: header, Warnings: fault.Texts(r.api.leftBehind(ref))}, nil
 }
 
 func (r registryService) ListInstances(ctx context.Context, req *pb.ListInstancesRequest) (*pb.ListInstancesResponse, error) {

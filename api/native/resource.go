@@ -9,6 +9,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -179,7 +180,8 @@ func (r resourceService) DeleteResource(ctx context.Context, req *pb.DeleteResou
 	warnings = append(warnings, ir.ReconnectWarnings(before, r.api.cfg.Views.View(), ref)...)
 	warnings = append(warnings, credentialsLeft(before, ref)...)
 	warnings = append(warnings, stillNamed(ctx, r.api.cfg.Views.View(), ref)...)
-	return &pb.DeleteResourceResponse{Header: header, Warnings: append(warnings, r.api.leftBehind(ref)...)}, nil
+	all := append(fault.Warnings(warnings), r.api.leftBehind(ref)...)
+	return &pb.DeleteResourceResponse{Header: header, Warnings: fault.Texts(all), WarningReasons: status.WarningReasons(all)}, nil
 }
 
 func (r resourceService) delete(ctx context.Context, ref registry.Ref, expect uint64, o *pb.WriteOptions, force bool) (*pb.WriteHeader, error) {

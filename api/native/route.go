@@ -93,5 +93,5 @@ func (r registryService) DeleteRoute(ctx context.Context, req *pb.DeleteRouteReq
 	if err != nil {
 		return nil, err
 	}
-	return &pb.DeleteRouteResponse{Header: header, Warnings: r.api.leftBehind(ref)}, nil
+	return &pb.DeleteRouteResponse{Header: header, Warnings: fault.Texts(r.api.leftBehind(ref))}, nil
 }

@@ -2,7 +2,6 @@ package native
 
 import (
 	"context"
-	"strings"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -103,8 +102,8 @@ func (t tenantService) DeleteNamespace(ctx context.Context, req *pb.DeleteNamesp
 
 // mentionMounts completes the error for a tenant or a namespace that is not empty. No native list shows mounts.
 func mentionMounts(err error) error {
-	if e, ok := fault.As(err); ok && e.Kind == fault.Conflict && strings.HasSuffix(e.Message, "is not empty") {
-		return fault.New(e.Kind, "%s", e.Message).WithHint("%s, and disable the mounts that `vault secrets list` shows", e.Hint)
+	if e, ok := fault.As(err); ok && e.Reason == fault.NotEmpty {
+		return e.WithHint("%s, and disable the mounts that `vault secrets list` shows", e.Hint)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/certstatus"
@@ -31,7 +32,7 @@ func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Res
 		return nil
 	}
 	if m := answer.GetRoute(); m != nil {
-		return api.routeWarnings(ctx, v, m, overlapsOf(v, m))
+		return fault.Texts(api.routeWarnings(ctx, v, m, overlapsOf(v, m)))
 	}
 	return slices.Concat(ownWarnings(ctx, v, answer), intention.InboundWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
 		ir.GapWarnings(v, registry.ResourceRecord(answer)), ir.BackendWarnings(v, registry.ResourceRecord(answer)), api.regionWarnings(v, answer),
@@ -40,16 +41,20 @@ func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Res
 }
 
 // routeWarnings is warningsOf for a route whose overlaps are known.
-func (api *API) routeWarnings(ctx context.Context, v *registry.View, m *pb.Route, overlaps ir.Overlaps) []string {
+func (api *API) routeWarnings(ctx context.Context, v *registry.View, m *pb.Route, overlaps ir.Overlaps) []fault.Warning {
 	ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
-	return slices.Concat(overlaps.Warnings(m, targetsIn(v, ns)), v.NotServedNaming(ns, m.GetHosts(), mayName(ctx, ns.Tenant, record.KindGateway)),
-		registry.RouteNotOrdered(v, m),
-		ir.ScopeWarnings(v, m), overlaps.Unguarded(v, m), overlaps.LoginWarnings(v, m), ir.GapWarnings(v, m), ir.BackendWarnings(v, m),
-		api.regionWarnings(v, registry.ResourceOf(record.KindRoute, m)), api.olderPeerWarnings(v, registry.ResourceOf(record.KindRoute, m)))
+	written := registry.ResourceOf(record.KindRoute, m)
+	notServed := v.NotServedNaming(ns, m.GetHosts(), mayName(ctx, ns.Tenant, record.KindGateway))
+	return slices.Concat(
+		overlaps.WarningsWithReasons(m, targetsIn(v, ns)),
+		fault.Warnings(notServed, registry.RouteNotOrdered(v, m), ir.ScopeWarnings(v, m)),
+		overlaps.Unguarded(v, m),
+		fault.Warnings(overlaps.LoginWarnings(v, m), ir.GapWarnings(v, m), ir.BackendWarnings(v, m)),
+		fault.Warnings(api.regionWarnings(v, written), api.olderPeerWarnings(v, written)))
 }
 
 // leftBehind names the policies whose target has been deleted.
-func (api *API) leftBehind(deleted registry.Ref) []string {
+func (api *API) leftBehind(deleted registry.Ref) []fault.Warning {
 	return ir.LeftBehind(api.cfg.Views.View(), deleted)
 }
 
@@ -244,4 +249,10 @@ func (api *API) olderPeerWarnings(v *registry.View, r *pb.Resource) (all []strin
 		}
 	}
 	return x.said(all)
+}
+
+// hasLocalBackends reports whether a service was created for a route in a federated namespace.
+func (api *API) hasLocalBackends(v *registry.View, s *pb.Service) bool {
+	in := registry.NamespaceOf(s.GetTenant(), s.GetNamespace())
+	return api.cfg.Federation != nil && s.GetMetadata()[registry.RouteMark] != "" && api.exportsOf(v, in.Tenant).federates(in.Namespace)
 }

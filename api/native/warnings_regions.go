@@ -76,7 +76,7 @@ func (api *API) regionWarnings(v *registry.View, answer *pb.Resource) []string {
 	case *pb.Secret:
 		return api.cfg.Replicas.Warnings(v, m)
 	case *pb.Service:
-		if m.GetMetadata()[registry.RouteMark] != "" && api.exportsOf(v, ref.Tenant).federates(ref.Namespace) {
+		if api.hasLocalBackends(v, m) {
 			return []string{registry.TakeoverWarning}
 		}
 	case *pb.Route, *pb.Gateway:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
@@ -38,8 +37,8 @@ func (s *Server) auditFailure(c *call, e *audit.Entry, decided []core.Decided, e
 		s.describeTarget(c, e, targetOf(c.shared.Request))
 	}
 	// Other errors may quote a value.
-	if reason := status.Public(err).Message; e.Denied || errors.Is(err, keyspace.ErrNoSpace) || strings.HasPrefix(reason, "quota exceeded for tenant") {
-		e.Reason = reason
+	if public := status.Public(err); e.Denied || errors.Is(err, keyspace.ErrNoSpace) || public.Reason == fault.QuotaExceeded {
+		e.Reason = public.Message
 	}
 	// The reason may name another tenant if the call concerned several, or if a service of another
 	// package denied it without recording the request.

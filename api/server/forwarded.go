@@ -53,7 +53,8 @@ func (s *Server) serveForwarded(ctx context.Context, f *federation.ForwardedCall
 	}
 	u, ok := s.unaries[f.Method]
 	if !ok { // the calling region matches the start of this message
-		return nil, fault.New(fault.Unsupported, "there is no method %s in region %q", f.Method, s.cfg.RegionName)
+		return nil, fault.New(fault.Unsupported, "there is no method %s in region %q", f.Method, s.cfg.RegionName).
+			WithReason(fault.UnknownMethod, nil)
 	}
 	if u.row.onKeys() {
 		return nil, fault.New(fault.Unsupported, "keys and leases are available only in their own region")

@@ -35,7 +35,7 @@ func (p inProcess) Invoke(ctx context.Context, method string, args, reply any, _
 	}
 	u, ok := p.s.unaries[method]
 	if !ok {
-		return fault.New(fault.Unsupported, "there is no method %s", method)
+		return fault.New(fault.Unsupported, "there is no method %s", method).WithReason(fault.UnknownMethod, nil)
 	}
 	in := args.(proto.Message)
 	if err := applyQuery(in, h); err != nil {

@@ -12,6 +12,9 @@ type Body struct {
 	Message string `json:"message"`
 	Field   string `json:"field,omitempty"`
 	Hint    string `json:"hint,omitempty"`
+	// Reason and Details are those of fault.Error.
+	Reason  string            `json:"reason,omitempty"`
+	Details map[string]string `json:"details,omitempty"`
 	// Revision goes with compacted, future-revision, conflict and slow-consumer.
 	Revision  uint64 `json:"revision,omitempty,string"`
 	RequestID string `json:"request_id,omitempty"`
@@ -24,7 +27,7 @@ func NewBody(err error, requestID string) Body {
 	e := printable(Public(err))
 	return Body{
 		Kind: e.Kind.String(), Message: e.Message, Field: e.Field, Hint: e.Hint, Revision: e.Revision, RequestID: requestID,
-		RetryAfterSeconds: int64(math.Ceil(e.RetryAfter.Seconds())),
+		Reason: string(e.Reason), Details: e.Details, RetryAfterSeconds: int64(math.Ceil(e.RetryAfter.Seconds())),
 	}
 }
 
@@ -34,5 +37,7 @@ func (b Body) Fault() *fault.Error {
 	if !ok {
 		kind = fault.Internal
 	}
-	return &fault.Error{Kind: kind, Message: b.Message, Field: b.Field, Hint: b.Hint, Revision: b.Revision}
+	return fault.Received(&fault.Error{
+		Kind: kind, Message: b.Message, Field: b.Field, Hint: b.Hint, Revision: b.Revision, Reason: fault.Reason(b.Reason), Details: b.Details,
+	})
 }

@@ -31,7 +31,7 @@ func TestDocs_ListEveryKind(t *testing.T) {
 	}
 }
 
-// page renders the document. In the two templates, ´ stands for a backquote.
+// page renders the document. In the templates, ´ stands for a backquote.
 func page() []byte {
 	var b bytes.Buffer
 	b.WriteString(pageHead)
@@ -43,6 +43,14 @@ func page() []byte {
 		row := Of(k)
 		fmt.Fprintf(&b, "| `%s` | %s | `%s` | %d | %d | %s |\n", k, retry, row.Code, row.HTTP, row.Exit, row.Help)
 	}
+	b.WriteString(pageReasons)
+	for _, r := range fault.Reasons() {
+		of := "error"
+		if r.Warning {
+			of = "warning"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", r.Reason, of, r.Meaning)
+	}
 	b.WriteString(pageTail)
 	return bytes.ReplaceAll(b.Bytes(), []byte("´"), []byte("`"))
 }
@@ -50,7 +58,7 @@ func page() []byte {
 const pageHead = `# Errors
 
 Every error has a kind and a message, which are the same over gRPC, over HTTP and on the command line.
-Programs should check the kind; the message is meant for people and may change between releases.
+Programs should check the kind and the [reason code](#reason-codes); the message is meant for people and may change between releases.
 This page is generated from the table in ´api/status´ (´go test ./api/status -update´).
 
 ## Error kinds and exit codes
@@ -59,16 +67,30 @@ This page is generated from the table in ´api/status´ (´go test ./api/status 
 |---|---|---|---|---|---|
 `
 
-const pageTail = `
+const pageReasons = `
 Exit code 0 means success. Over HTTP, a failed ´If-Match´ or ´If-None-Match´ condition returns 412 instead of 409.
 
+## Reason codes
+
+Some errors and warnings have a reason code, which keeps its meaning in all releases. Some codes come with details, which are named
+below. Servers of release 0.5.0 send no codes; the CLI and the Go client derive them from the messages of that release.
+
+- An HTTP error and a ´DocumentError´ have the fields ´reason´ and ´details´. Over gRPC, they are in the metadata of ´ErrorInfo´.
+- ´CheckResources´ and ´DeleteResource´ return ´warning_reasons´ beside ´warnings´, and so does ´apply -o json´.
+- With ´-o json´, a command that fails with a reason code ends its standard error with the line ´{"error": {...}}´.
+
+| reason | of | meaning and details |
+|---|---|---|
+`
+
+const pageTail = `
 ## gRPC error details
 
 An error is a ´google.rpc.Status´ with these details:
 
 | detail | contents |
 |---|---|
-| ´ErrorInfo´ | ´reason´ is the kind and ´domain´ is ´supercluster´. The metadata contains ´revision´ and ´hint´ if the error has them. |
+| ´ErrorInfo´ | ´reason´ is the kind and ´domain´ is ´supercluster´. The metadata can have ´revision´, ´hint´, ´reason´ and ´detail_NAME´. |
 | ´BadRequest´ | The invalid field. |
 | ´RetryInfo´ | The delay before a retry. |
 | ´RequestInfo´ | The request ID. |
@@ -79,7 +101,8 @@ An error is a ´google.rpc.Status´ with these details:
 {"kind": "compacted", "message": "revision 7 has been compacted", "hint": "read the current state, then watch from the next revision; the oldest retained revision is 9", "revision": "9", "request_id": "5f0c…"}
 ´´´
 
-´field´, ´hint´, ´revision´ and ´retry_after_seconds´ are omitted when they are empty. The ´Retry-After´ header is set
+´field´, ´hint´, ´reason´, ´details´, ´revision´ and ´retry_after_seconds´ are omitted when they are empty.
+The ´Retry-After´ header is set
 when the delay is known. A watch that fails after its first line ends with the line ´{"error": {...}}´.
 
 ## Retrying writes

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +26,9 @@ const Domain = "supercluster"
 const (
 	metaRevision = "revision"
 	metaHint     = "hint"
+	metaReason   = "reason"
+	// metaDetail precedes the name of each detail of the reason.
+	metaDetail = "detail_"
 )
 
 // Public gives the fault that may leave the process for any error: its own, or one that names no cause.
@@ -74,13 +78,20 @@ func printable(e *fault.Error) *fault.Error {
 	for _, text := range []*string{&clean.Message, &clean.Field, &clean.Hint} {
 		*text = strings.ToValidUTF8(redact.All(*text), "\ufffd")
 	}
+	clean.Details = maps.Clone(e.Details)
+	for name, value := range clean.Details {
+		clean.Details[name] = strings.ToValidUTF8(redact.All(value), "\ufffd")
+	}
 	return &clean
 }
 
 func details(e *fault.Error, requestID string) []protoadapt.MessageV1 {
-	info := &errdetails.ErrorInfo{Reason: e.Kind.String(), Domain: Domain}
-	if e.Revision != 0 || e.Hint != "" {
-		info.Metadata = make(map[string]string, 2)
+	info := &errdetails.ErrorInfo{Reason: e.Kind.String(), Domain: Domain, Metadata: map[string]string{}}
+	if e.Reason != "" {
+		info.Metadata[metaReason] = string(e.Reason)
+	}
+	for name, value := range e.Details {
+		info.Metadata[metaDetail+name] = value
 	}
 	if e.Revision != 0 {
 		info.Metadata[metaRevision] = strconv.FormatUint(e.Revision, 10)
@@ -121,9 +132,9 @@ func FromGRPC(err error) error {
 	}
 	info := infoOf(st)
 	if info == nil {
-		return &fault.Error{Kind: foreignKind(st), Message: foreignText(st), Err: err}
+		return fault.Received(&fault.Error{Kind: foreignKind(st), Message: foreignText(st), Err: err})
 	}
-	return rebuild(st, info, err)
+	return fault.Received(rebuild(st, info, err))
 }
 
 // FromGRPCWrite is FromGRPC for the answer of a write: where the answer was lost on the way, the outcome is unknown.
@@ -179,6 +190,17 @@ func infoOf(st *grpcstatus.Status) *errdetails.ErrorInfo {
 
 func rebuild(st *grpcstatus.Status, info *errdetails.ErrorInfo, cause error) *fault.Error {
 	e := &fault.Error{Message: st.Message(), Hint: info.GetMetadata()[metaHint], Err: cause}
+	e.Reason = fault.Reason(info.GetMetadata()[metaReason])
+	for key, value := range info.GetMetadata() {
+		name, ok := strings.CutPrefix(key, metaDetail)
+		if !ok {
+			continue
+		}
+		if e.Details == nil {
+			e.Details = fault.Details{}
+		}
+		e.Details[name] = value
+	}
 	if kind, ok := fault.KindNamed(info.GetReason()); ok {
 		e.Kind = kind
 	} else {

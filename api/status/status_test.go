@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -61,7 +62,7 @@ func TestGRPC_RoundTrip(t *testing.T) {
 			back.Err = nil
 			want := *e
 			want.Err = nil
-			if back != want {
+			if !reflect.DeepEqual(back, want) {
 				t.Errorf("%s: came back as %+v, want %+v", k, back, want)
 			}
 		}

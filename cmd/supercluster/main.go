@@ -73,5 +73,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 	if ctx.Err() != nil && fault.Is(err, fault.Canceled) {
 		return exitInterrupted
 	}
-	return cli.Report(errOut, err)
+	code := cli.Report(errOut, err)
+	app.ReportReason(err)
+	return code
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"strings"
 	"syscall"
 
 	"github.com/quic-go/quic-go"
@@ -20,9 +19,6 @@ const codeDone quic.ApplicationErrorCode = 0
 
 // maxReason limits the reason phrase of a closed connection, in bytes: it must fit into one packet.
 const maxReason = 512
-
-// closedByPeer precedes the reason that the other end gave for closing a connection.
-const closedByPeer = "the peer closed the connection: "
 
 // closeCode converts the reason for closing a connection to a QUIC error code and a reason phrase.
 func closeCode(reason error) (quic.ApplicationErrorCode, string) {
@@ -77,7 +73,7 @@ func applicationFault(err *quic.ApplicationError) *fault.Error {
 	case err.ErrorMessage == "":
 		return fault.New(kind, "the connection was closed")
 	case err.Remote:
-		return fault.New(kind, closedByPeer+"%s", err.ErrorMessage)
+		return fault.New(kind, "the peer closed the connection: %s", err.ErrorMessage).WithReason(fault.ClosedByPeer, nil)
 	default:
 		return fault.New(kind, "%s", err.ErrorMessage)
 	}
@@ -111,7 +107,7 @@ func RejectedByPeer(err error) bool {
 // after it. It is false if this end does not accept the other.
 func DeniedByPeer(err error) bool {
 	f, ok := fault.As(err)
-	return RejectedByPeer(err) || ok && (f.Kind == fault.Denied || f.Kind == fault.Unauthenticated) && strings.Contains(f.Message, closedByPeer)
+	return RejectedByPeer(err) || ok && (f.Kind == fault.Denied || f.Kind == fault.Unauthenticated) && f.Reason == fault.ClosedByPeer
 }
 
 // ListenFault explains why a UDP port could not be opened.

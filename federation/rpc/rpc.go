@@ -3,6 +3,8 @@ package rpc
 import (
 	"context"
 	"encoding/binary"
+	"maps"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -131,7 +133,8 @@ func Once(ctx context.Context, s *link.Stream, method Method, payload []byte) (a
 }
 
 // AppendAnswer appends an encoded answer: 0 and the body, or 1 and the error: kind u8, then revision, message, field and hint after their sizes, and the
-// milliseconds to wait before the next try, all numbers as varints.
+// milliseconds to wait before the next try, all numbers as varints. An error with a reason continues with that,
+// and with the names and values of its details, each after its size. Release 0.5.0 ignores them.
 func AppendAnswer(b, body []byte, err error) []byte {
 	if err == nil {
 		return append(append(b, 0), body...)
@@ -143,9 +146,46 @@ func AppendAnswer(b, body []byte, err error) []byte {
 	}
 	b = binary.AppendUvarint(b, e.Revision)
 	for _, s := range []string{e.Message, e.Field, e.Hint} {
-		b = append(binary.AppendUvarint(b, uint64(len(s))), s...)
+		b = appendText(b, s)
 	}
-	return binary.AppendUvarint(b, uint64(max(e.RetryAfter, 0)/time.Millisecond))
+	b = binary.AppendUvarint(b, uint64(max(e.RetryAfter, 0)/time.Millisecond))
+	if e.Reason == "" {
+		return b
+	}
+	b = appendText(b, string(e.Reason))
+	for _, name := range slices.Sorted(maps.Keys(e.Details)) {
+		b = appendText(appendText(b, name), e.Details[name])
+	}
+	return b
+}
+
+func appendText(b []byte, s string) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
+}
+
+// cutText removes a text from the start of b. If it is malformed, both results are empty.
+func cutText(b []byte) (text string, rest []byte) {
+	size, n := binary.Uvarint(b)
+	if n <= 0 || size > uint64(len(b)-n) {
+		return "", nil
+	}
+	return string(b[n : n+int(size)]), b[n+int(size):]
+}
+
+// maxDetails limits the details that are read from a peer's error.
+const maxDetails = 16
+
+func decodeReason(b []byte) (fault.Reason, fault.Details) {
+	reason, b := cutText(b)
+	var details fault.Details
+	for len(b) > 0 && len(details) < maxDetails {
+		if details == nil {
+			details = fault.Details{}
+		}
+		name, rest := cutText(b)
+		details[name], b = cutText(rest)
+	}
+	return fault.Reason(reason), details
 }
 
 // DecodeAnswer decodes an answer. The body shares the memory of b.
@@ -163,14 +203,11 @@ func DecodeAnswer(b []byte) Answer {
 		e.Revision, rest = revision, rest[n:]
 	}
 	for _, s := range []*string{&e.Message, &e.Field, &e.Hint} {
-		size, n := binary.Uvarint(rest)
-		if n <= 0 || size > uint64(len(rest)-n) {
-			break
-		}
-		*s, rest = string(rest[n:n+int(size)]), rest[n+int(size):]
+		*s, rest = cutText(rest)
 	}
 	if ms, n := binary.Uvarint(rest); n > 0 {
 		e.RetryAfter = time.Duration(min(ms, uint64(time.Hour/time.Millisecond))) * time.Millisecond
+		e.Reason, e.Details = decodeReason(rest[n:])
 	}
-	return Answer{Err: e}
+	return Answer{Err: fault.Received(e)}
 }

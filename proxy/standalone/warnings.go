@@ -12,6 +12,7 @@ import (
 
 	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/policy"
@@ -40,7 +41,7 @@ func warnings(v *registry.View, docs []docfile.Document, p Proxy) []string {
 		switch m := d.Message.(type) {
 		case *pb.Route:
 			o := overlaps[in]
-			found = slices.Concat(found, o.Warnings(m, targets(v, in)), o.Unguarded(v, m), v.NotServed(in, m.GetHosts()))
+			found = slices.Concat(found, o.Warnings(m, targets(v, in)), fault.Texts(o.Unguarded(v, m)), v.NotServed(in, m.GetHosts()))
 			if !slices.Contains(served, in) {
 				found = append(found, fmt.Sprintf("this proxy does not serve namespace %q: use --namespace, or a gateway with `serves`", in.Namespace))
 			}

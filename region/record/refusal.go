@@ -55,6 +55,8 @@ func (r *Result) Fault(op *Op) error {
 	}
 	if r.Status == StatusReused {
 		e.Hint = "nothing was changed; use a new request ID for each write"
+		// The result has the format of 0.5.0, in which only the text has the revision of the first request.
+		e = e.WithReason(fault.RequestIDReused, fault.Received(e).Details)
 	}
 	if r.Status == StatusNotHome && r.Home == [16]byte{} && !r.Duplicate {
 		e.RetryAfter = MoveRetryNanos

@@ -67,6 +67,7 @@ func decodeResponse(b []byte) (response, error) {
 	}
 	r.err = &fault.Error{Kind: fault.Kind(d.u8()), Revision: d.u64(), RetryAfter: time.Duration(d.u64())}
 	r.err.Field, r.err.Message, r.err.Hint = d.text(), d.text(), d.text()
+	r.err = fault.Received(r.err) // the frame has the format of 0.5.0, with no room for a reason
 	return r, d.done()
 }
 

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"context"
-	"strings"
 
 	"supercluster/internal/base/fault"
 )
@@ -51,13 +50,13 @@ func (w *Wire) ProbeHistory(ctx context.Context, member string) (ProbeAnswer, []
 	return welcome.probe, welcome.told(), nil
 }
 
-// noMemberText is the same in all versions, and the only way in which earlier ones tell this reason.
+// noMemberText must not change, because the other node derives the reason from it.
 const noMemberText = "is not another member of region"
 
 // NoMember reports whether a node of a region with this name rejected a connection because this
 // node is not among its members.
 func NoMember(err error) bool {
-	return fault.Is(err, fault.Denied) && strings.Contains(err.Error(), noMemberText)
+	return fault.ReasonOf(err) == fault.NotMember
 }
 
 // AnswerProbes sets who answers the probes of other nodes; until then the answer is the zero one.

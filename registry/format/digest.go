@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -78,7 +80,7 @@ func DigestField(message string, format pb.Format, value []byte) (string, error)
 			WithHint("use json, yaml, toml or text")
 	}
 	if err != nil {
-		return "", fault.Field(valid.Nested(message, "value"), "is not valid %s: %s", Name(format), err)
+		return "", withPosition(fault.Field(valid.Nested(message, "value"), "is not valid %s: %s", Name(format), err), err)
 	}
 	sum := sha256.Sum256(canonical)
 	return string(hex.AppendEncode(make([]byte, 0, 2*sha256.Size), sum[:])), nil
@@ -145,7 +147,27 @@ func position(b []byte, offset int) (line, column int) {
 
 // at returns an error that starts with a position.
 func at(line, column int, format string, args ...any) error {
-	return fmt.Errorf("line %d, column %d: %s", line, column, fmt.Sprintf(format, args...))
+	return &positionError{line, column, fmt.Sprintf(format, args...)}
+}
+
+type positionError struct {
+	line, column int
+	text         string
+}
+
+func (e *positionError) Error() string {
+	return fmt.Sprintf("line %d, column %d: %s", e.line, e.column, e.text)
+}
+
+// withPosition gives an error the position at which its cause has stopped a parser.
+func withPosition(e *fault.Error, cause error) *fault.Error {
+	if p, ok := errors.AsType[*positionError](cause); ok {
+		return e.WithReason(fault.MalformedValue, fault.Details{"line": strconv.Itoa(p.line), "column": strconv.Itoa(p.column)})
+	}
+	if p, ok := errors.AsType[*syntax.Error](cause); ok {
+		return e.WithReason(fault.MalformedValue, fault.Details{"line": strconv.Itoa(p.Line)})
+	}
+	return e
 }
 
 // explained is like at for a parser error, and adds the likely cause if it is known.

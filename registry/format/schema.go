@@ -146,9 +146,33 @@ func Validate(s *pb.Schema, format pb.Format, value []byte) (err error) {
 		return errTooLong
 	}
 	if err := compiled.Validate(tree); err != nil {
-		return errors.New(plainly(err))
+		return violation(err)
 	}
 	return nil
+}
+
+// violation converts an error of the library. Its details locate the problem in the value.
+func violation(err error) *fault.Error {
+	e := fault.New(fault.Invalid, "%s", plainly(err))
+	wrong, ok := errors.AsType[*jsonschema.ValidationError](err)
+	if !ok {
+		return e
+	}
+	for len(wrong.Causes) > 0 {
+		wrong = wrong.Causes[0]
+	}
+	details := fault.Details{"pointer": ""}
+	for _, key := range wrong.InstanceLocation {
+		details["pointer"] += "/" + escapePointer(key)
+	}
+	if extra, ok := wrong.ErrorKind.(*kind.AdditionalProperties); ok && len(extra.Properties) > 0 {
+		details["property"] = extra.Properties[0]
+	}
+	return e.WithReason(fault.SchemaViolation, details)
+}
+
+func escapePointer(key string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(key, "~", "~0"), "/", "~1")
 }
 
 var errTooLong = errors.New("validation takes too long")

@@ -66,9 +66,11 @@ func (q *question) parseTime(field, text string, ifEmpty int64) (int64, error) {
 	case err != nil:
 		return 0, fault.Field(field, "%q is not a time", text).WithHint("use RFC 3339, such as %s, or 10m for ten minutes ago", timeText(now))
 	case t.After(now):
-		return 0, fault.Field(field, "%s is in the future", timeText(t)).WithHint("the server's time is %s", timeText(now))
+		return 0, fault.Field(field, "%s is in the future", timeText(t)).WithReason(fault.InFuture, nil).
+			WithHint("the server's time is %s", timeText(now))
 	case t.Before(oldest):
 		return 0, fault.Field(field, "%s is before the retention period of %v", timeText(t), now.Sub(oldest)).
+			WithReason(fault.BeforeRetention, nil).
 			WithHint("use a time after %s; the server setting timeline.retention sets the period", timeText(oldest))
 	}
 	return t.UnixNano(), nil

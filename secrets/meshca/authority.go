@@ -117,9 +117,6 @@ func (a *Authority) TrustChanged() <-chan struct{} {
 	return a.changed
 }
 
-// AllSealed starts the problem of a region that can issue certificates again once a node is unsealed.
-const AllSealed = "no node of the region is unsealed"
-
 // Problem returns the reason why the region cannot issue workload certificates, or nil.
 func (a *Authority) Problem(ctx context.Context) error {
 	if err := a.checkLevel(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -126,7 +127,7 @@ func destinationGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
 }
 
 // LeftBehind names the policies for a route, service or gateway that was deleted.
-func LeftBehind(v *registry.View, deleted registry.Ref) (all []string) {
+func LeftBehind(v *registry.View, deleted registry.Ref) (all []fault.Warning) {
 	in := deleted.NamespaceKey
 	var kind pb.TargetKind
 	var gaps []gap
@@ -146,7 +147,8 @@ func LeftBehind(v *registry.View, deleted registry.Ref) (all []string) {
 		}
 	}
 	for _, g := range gaps {
-		all = append(all, g.text)
+		details := fault.Details{"kind": g.policy.Kind.Name(), "name": g.policy.Policy.GetName()}
+		all = append(all, fault.Warning{Text: g.text, Reason: fault.PolicyWithoutTarget, Details: details})
 	}
 	return all
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/policy"
@@ -183,13 +184,14 @@ func serviceGaps(v *registry.View, s *pb.Service) (all []gap) {
 
 // Unguarded names the guards of the routes whose requests a route takes over, unless it has a
 // policy of the same kind.
-func (v Overlaps) Unguarded(view *registry.View, r *pb.Route) (all []string) {
+func (v Overlaps) Unguarded(view *registry.View, r *pb.Route) (all []fault.Warning) {
 	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
 	for _, host := range r.GetHosts() {
 		for _, p := range Guards(view, v.takenOver(in, host, wantedRoutes(r)[0])...) {
 			text := fmt.Sprintf("%s targets route %q and does not apply to the requests that this route takes over from it", Described(p, in), p.Target.Name)
-			if _, has := view.TrafficPolicyFor(p.Kind, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.GetName())); !has && !slices.Contains(all, text) {
-				all = append(all, text)
+			known := slices.ContainsFunc(all, func(w fault.Warning) bool { return w.Text == text })
+			if _, has := view.TrafficPolicyFor(p.Kind, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.GetName())); !has && !known {
+				all = append(all, fault.Warning{Text: text, Reason: fault.PolicyBypassed, Details: fault.Details{"route": p.Target.Name}})
 			}
 		}
 	}

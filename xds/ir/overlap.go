@@ -115,11 +115,15 @@ type Targets func(namespace, service string) Target
 
 // Warnings returns messages for users about properties of a route that are probably unintended.
 func (v Overlaps) Warnings(r *pb.Route, targets Targets) []string {
-	var all []string
+	return fault.Texts(v.WarningsWithReasons(r, targets))
+}
+
+// WarningsWithReasons is Warnings for callers that pass the reason codes on.
+func (v Overlaps) WarningsWithReasons(r *pb.Route, targets Targets) []fault.Warning {
+	var first, all []string
 	if e, ok := fault.As(policy.CheckPrefix("prefix", cmp.Or(r.GetPrefix(), "/"))); ok {
-		all = append(all, fmt.Sprintf("its prefix is no longer valid for new writes: %s (%s)", e.Message, e.Hint))
+		first = append(first, fmt.Sprintf("its prefix is no longer valid for new writes: %s (%s)", e.Message, e.Hint))
 	}
-	all = append(all, v.conflicts(r)...)
 	if r.GetRedirect() != nil {
 		if text := v.goesRound(r); text != "" {
 			all = append(all, text)
@@ -140,7 +144,7 @@ func (v Overlaps) Warnings(r *pb.Route, targets Targets) []string {
 	for _, to := range policy.MirrorsOf(r) {
 		all = append(all, missing(to.GetService(), to.GetPort(), targets(to.GetNamespace(), to.GetService()), "no requests are mirrored to it")...)
 	}
-	return all
+	return slices.Concat(fault.Warnings(first), v.conflicts(r), fault.Warnings(all))
 }
 
 // missing describes what a service lacks to get requests, and what follows from that.
@@ -166,18 +170,18 @@ func missing(name, port string, t Target, follows string) []string {
 
 // conflicts describes the requests that a route loses to others or takes from them, if the reason is easily
 // overlooked.
-func (v Overlaps) conflicts(r *pb.Route) []string {
+func (v Overlaps) conflicts(r *pb.Route) []fault.Warning {
 	const byLength = "the longer prefix wins"
 	byName := "both routes have the same host and prefix, and the first by name wins"
 	if r.GetMatch() != nil {
 		byName = "both routes have the same match, and the first by name wins"
 	}
 	ranks := map[string][]string{} // hosts and prefixes that each text is about
-	var texts []string             // texts in order
+	var all []fault.Warning        // in order, with formats as their texts
 	note := func(format, other, rule, place string) {
 		text := fmt.Sprintf(format, other) + " %s: " + rule
 		if ranks[text] == nil {
-			texts = append(texts, text)
+			all = append(all, fault.Warning{Text: text, Reason: fault.RouteOverlap, Details: fault.Details{"route": other}})
 		}
 		ranks[text] = append(ranks[text], place)
 	}
@@ -212,13 +216,13 @@ func (v Overlaps) conflicts(r *pb.Route) []string {
 			note("this route, not route %q, receives the requests below", other[0].Name, byLength, place)
 		}
 	}
-	for n, text := range texts {
-		texts[n] = fmt.Sprintf(text, listed(ranks[text]))
+	for n, w := range all {
+		all[n].Text = fmt.Sprintf(w.Text, listed(ranks[w.Text]))
 		if hidden == len(r.GetHosts()) {
-			texts[n] = "the route is shadowed and never matches: " + texts[n]
+			all[n].Text, all[n].Reason = "the route is shadowed and never matches: "+all[n].Text, fault.RouteShadowed
 		}
 	}
-	return texts
+	return all
 }
 
 // listed joins at most five names.

@@ -215,7 +215,7 @@ func (o *outgoing) explain(err error) error {
 	f, name := status.Public(err), o.to.Name
 	switch f.Kind {
 	case fault.Unsupported:
-		if strings.HasPrefix(f.Message, "there is no method ") {
+		if f.Reason == fault.UnknownMethod {
 			return noPath(name, f.Kind, "it runs a release that does not accept Consul requests from other regions; upgrade it, or send the request to one of its servers")
 		}
 		return noPath(name, f.Kind, f.Text())

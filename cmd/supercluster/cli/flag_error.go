@@ -26,7 +26,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "" {
 		if near := config.Nearest(unknown.GetSpecifiedName(), flagNames(cmd)); near != "" {
-			return e.WithHint("did you mean --%s?", near)
+			return e.WithReason(fault.MisspelledFlag, nil).WithHint("did you mean --%s?", near)
 		}
 	}
 	var syntax *pflag.InvalidSyntaxError

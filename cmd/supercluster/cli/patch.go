@@ -118,8 +118,7 @@ func setFields(m protoreflect.Message, prefix string) (paths []string) {
 // record and is repeated, the stored record changes its request. It then sends the request for a new record again, which the
 // server can only recognize or reject.
 func IsReusedID(err error) bool {
-	e, ok := fault.As(err)
-	return ok && e.Kind == fault.Conflict && strings.Contains(e.Message, "request ID was already used")
+	return fault.ReasonOf(err) == fault.RequestIDReused
 }
 
 // copyField copies one field. It keeps the other entries of a map, and the other items and fields in a list of named items.

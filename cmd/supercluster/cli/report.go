@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -52,6 +53,15 @@ func Report(w io.Writer, err error) int {
 		fmt.Fprintf(w, "error: %s\n", line)
 	}
 	return status.ExitCode(kind)
+}
+
+// ReportReason follows Report. With -o json, it prints an error that has a reason code as a line of JSON.
+func (a *App) ReportReason(err error) {
+	if a.Flags.Output != "json" || fault.ReasonOf(err) == "" {
+		return
+	}
+	line, _ := json.Marshal(map[string]status.Body{"error": status.NewBody(err, "")}) // it has only strings and numbers
+	fmt.Fprintf(a.Err, "%s\n", fault.VisibleJSON(line))
 }
 
 // exitCodes is the part of the help that lists the exit codes.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"regexp"
 	"slices"
-	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -36,20 +35,20 @@ func OnlyScope(roles []*pb.RoleGrant, tenant string) (_, namespace string) {
 	return tenants[0], namespaces[0]
 }
 
-// deniedCaller matches a denial, and captures the tenant of the caller if it is a token.
-var deniedCaller = regexp.MustCompile(`^permission denied for "(?:([a-z0-9-]+)/token:)?`)
+// tokenName matches the name of a token, and captures its tenant.
+var tokenName = regexp.MustCompile(`^(?:([a-z0-9-]+)/token:)?`)
 
 // withScopeHint explains a denial in the default tenant or namespace, if the command does not specify
 // it and the credential belongs elsewhere.
 func (c *Client) withScopeHint(err error) error {
 	e, ok := fault.As(err)
-	if !ok || e.Kind != fault.Denied {
+	if !ok || e.Reason != fault.MissingPermission {
 		return err
 	}
-	caller := deniedCaller.FindStringSubmatch(e.Message)
-	noTenant := c.Tenant == "" && strings.Contains(e.Message, `tenant "default"`)
-	noNamespace := c.Namespace == "" && strings.Contains(e.Message, `namespace "default"`)
-	if caller == nil || !noTenant && !noNamespace {
+	caller := tokenName.FindStringSubmatch(e.Details["caller"])
+	noTenant := c.Tenant == "" && e.Details["tenant"] == "default"
+	noNamespace := c.Namespace == "" && e.Details["namespace"] == "default"
+	if !noTenant && !noNamespace {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), ConnectTimeout)

@@ -119,6 +119,9 @@ func (k Kind) Retryable() bool {
 // Error is an error with a kind.
 type Error struct {
 	Kind Kind
+	// Reason tells errors of one kind apart; empty for most. Details go with it.
+	Reason  Reason
+	Details Details
 	// Message is for people and complete without the rest: what is wrong.
 	Message string
 	// Field is the path of the request field that is wrong, in the API's spelling; empty when none is.

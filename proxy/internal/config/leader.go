@@ -2,11 +2,11 @@ package config
 
 import (
 	"context"
-	"strings"
 
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
+	"supercluster/api/status"
+	"supercluster/internal/base/fault"
 	"supercluster/xds/resources"
 )
 
@@ -26,7 +26,7 @@ func (s *leaderSearch) streamEnded(admitted bool, err error) {
 	switch {
 	case !admitted:
 		s.remaining = max(0, s.remaining-1)
-	case strings.HasPrefix(status.Convert(err).Message(), resources.BuiltinNoLeader):
+	case fault.ReasonOf(status.FromGRPC(err)) == fault.ProxyNeedsLeader:
 		s.remaining = s.others
 	default:
 		s.remaining = 0

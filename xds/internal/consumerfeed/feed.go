@@ -32,7 +32,8 @@ const (
 var (
 	errEnded = fault.New(fault.Unavailable, "the xDS stream of the proxy has ended")
 	// ErrLeaderless makes a proxy look for a server that has a leader. If it finds none, it returns.
-	ErrLeaderless = fault.New(fault.Unavailable, resources.BuiltinNoLeader+", and would not learn of revoked API keys").WithHint("connect to another server")
+	ErrLeaderless = fault.New(fault.Unavailable, resources.BuiltinNoLeader+", and would not learn of revoked API keys").
+			WithReason(fault.ProxyNeedsLeader, nil).WithHint("connect to another server")
 )
 
 // feed serves the successive calls of one proxy.

@@ -989,9 +989,11 @@ type DocumentCheck struct {
 	// The reason why the write would be rejected. Absent if it would be accepted.
 	Error *DocumentError `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	// Warnings as in PutResourceResponse, for the state after all documents are written.
-	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The reason codes of those warnings that have one.
+	WarningReasons []*WarningReason `protobuf:"bytes,3,rep,name=warning_reasons,json=warningReasons,proto3" json:"warning_reasons,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DocumentCheck) Reset() {
@@ -1038,6 +1040,77 @@ func (x *DocumentCheck) GetWarnings() []string {
 	return nil
 }
 
+func (x *DocumentCheck) GetWarningReasons() []*WarningReason {
+	if x != nil {
+		return x.WarningReasons
+	}
+	return nil
+}
+
+// WarningReason gives the reason code of a warning.
+type WarningReason struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The text of the warning, as in `warnings`.
+	Warning string `protobuf:"bytes,1,opt,name=warning,proto3" json:"warning,omitempty"`
+	// One of the codes in docs/reference/errors.md.
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The values that go with the code.
+	Details       map[string]string `protobuf:"bytes,3,rep,name=details,proto3" json:"details,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WarningReason) Reset() {
+	*x = WarningReason{}
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WarningReason) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WarningReason) ProtoMessage() {}
+
+func (x *WarningReason) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WarningReason.ProtoReflect.Descriptor instead.
+func (*WarningReason) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *WarningReason) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
+func (x *WarningReason) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *WarningReason) GetDetails() map[string]string {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
 // DocumentError has the fields of an API error, and the position of the error in a text.
 type DocumentError struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1049,14 +1122,18 @@ type DocumentError struct {
 	// of the config value, and for ParseDocuments a line of the text.
 	Line uint32 `protobuf:"varint,5,opt,name=line,proto3" json:"line,omitempty"`
 	// The column of the error in characters, counted from 1, or 0 if it is unknown.
-	Column        uint32 `protobuf:"varint,6,opt,name=column,proto3" json:"column,omitempty"`
+	Column uint32 `protobuf:"varint,6,opt,name=column,proto3" json:"column,omitempty"`
+	// One of the reason codes in docs/reference/errors.md. Empty if the error has none.
+	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The values that go with the reason code.
+	Details       map[string]string `protobuf:"bytes,8,rep,name=details,proto3" json:"details,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DocumentError) Reset() {
 	*x = DocumentError{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[7]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1145,7 @@ func (x *DocumentError) String() string {
 func (*DocumentError) ProtoMessage() {}
 
 func (x *DocumentError) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[7]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1158,7 @@ func (x *DocumentError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentError.ProtoReflect.Descriptor instead.
 func (*DocumentError) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DocumentError) GetKind() string {
@@ -1126,6 +1203,20 @@ func (x *DocumentError) GetColumn() uint32 {
 	return 0
 }
 
+func (x *DocumentError) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *DocumentError) GetDetails() map[string]string {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
 // ApplyStep is one write.
 type ApplyStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1145,7 +1236,7 @@ type ApplyStep struct {
 
 func (x *ApplyStep) Reset() {
 	*x = ApplyStep{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[8]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1248,7 @@ func (x *ApplyStep) String() string {
 func (*ApplyStep) ProtoMessage() {}
 
 func (x *ApplyStep) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[8]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1261,7 @@ func (x *ApplyStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyStep.ProtoReflect.Descriptor instead.
 func (*ApplyStep) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ApplyStep) GetDocuments() []uint32 {
@@ -1208,7 +1299,7 @@ type ApplyResourcesRequest struct {
 
 func (x *ApplyResourcesRequest) Reset() {
 	*x = ApplyResourcesRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[9]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1311,7 @@ func (x *ApplyResourcesRequest) String() string {
 func (*ApplyResourcesRequest) ProtoMessage() {}
 
 func (x *ApplyResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[9]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1324,7 @@ func (x *ApplyResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResourcesRequest.ProtoReflect.Descriptor instead.
 func (*ApplyResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ApplyResourcesRequest) GetDocuments() []*Document {
@@ -1268,7 +1359,7 @@ type ApplyResourcesResponse struct {
 
 func (x *ApplyResourcesResponse) Reset() {
 	*x = ApplyResourcesResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[10]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1371,7 @@ func (x *ApplyResourcesResponse) String() string {
 func (*ApplyResourcesResponse) ProtoMessage() {}
 
 func (x *ApplyResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[10]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1384,7 @@ func (x *ApplyResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResourcesResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ApplyResourcesResponse) GetHeader() *WriteHeader {
@@ -1328,7 +1419,7 @@ type GetResourceRequest struct {
 
 func (x *GetResourceRequest) Reset() {
 	*x = GetResourceRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[11]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1431,7 @@ func (x *GetResourceRequest) String() string {
 func (*GetResourceRequest) ProtoMessage() {}
 
 func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[11]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1444,7 @@ func (x *GetResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceRequest.ProtoReflect.Descriptor instead.
 func (*GetResourceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetResourceRequest) GetKind() string {
@@ -1415,7 +1506,7 @@ type GetResourceResponse struct {
 
 func (x *GetResourceResponse) Reset() {
 	*x = GetResourceResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[12]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1518,7 @@ func (x *GetResourceResponse) String() string {
 func (*GetResourceResponse) ProtoMessage() {}
 
 func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[12]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1531,7 @@ func (x *GetResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResourceResponse.ProtoReflect.Descriptor instead.
 func (*GetResourceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetResourceResponse) GetHeader() *ReadHeader {
@@ -1479,7 +1570,7 @@ type ListResourcesRequest struct {
 
 func (x *ListResourcesRequest) Reset() {
 	*x = ListResourcesRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[13]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1582,7 @@ func (x *ListResourcesRequest) String() string {
 func (*ListResourcesRequest) ProtoMessage() {}
 
 func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[13]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1595,7 @@ func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesRequest.ProtoReflect.Descriptor instead.
 func (*ListResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{13}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListResourcesRequest) GetKind() string {
@@ -1576,7 +1667,7 @@ type ListResourcesResponse struct {
 
 func (x *ListResourcesResponse) Reset() {
 	*x = ListResourcesResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[14]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1679,7 @@ func (x *ListResourcesResponse) String() string {
 func (*ListResourcesResponse) ProtoMessage() {}
 
 func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[14]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1692,7 @@ func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesResponse.ProtoReflect.Descriptor instead.
 func (*ListResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListResourcesResponse) GetHeader() *ReadHeader {
@@ -1645,7 +1736,7 @@ type DeleteResourceRequest struct {
 
 func (x *DeleteResourceRequest) Reset() {
 	*x = DeleteResourceRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[15]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1657,7 +1748,7 @@ func (x *DeleteResourceRequest) String() string {
 func (*DeleteResourceRequest) ProtoMessage() {}
 
 func (x *DeleteResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[15]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1670,7 +1761,7 @@ func (x *DeleteResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResourceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteResourceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{15}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteResourceRequest) GetKind() string {
@@ -1733,14 +1824,16 @@ type DeleteResourceResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Warnings about policies whose target was deleted.
-	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The reason codes of those warnings that have one.
+	WarningReasons []*WarningReason `protobuf:"bytes,3,rep,name=warning_reasons,json=warningReasons,proto3" json:"warning_reasons,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DeleteResourceResponse) Reset() {
 	*x = DeleteResourceResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[16]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1752,7 +1845,7 @@ func (x *DeleteResourceResponse) String() string {
 func (*DeleteResourceResponse) ProtoMessage() {}
 
 func (x *DeleteResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[16]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1765,7 +1858,7 @@ func (x *DeleteResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResourceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResourceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{16}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteResourceResponse) GetHeader() *WriteHeader {
@@ -1778,6 +1871,13 @@ func (x *DeleteResourceResponse) GetHeader() *WriteHeader {
 func (x *DeleteResourceResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *DeleteResourceResponse) GetWarningReasons() []*WarningReason {
+	if x != nil {
+		return x.WarningReasons
 	}
 	return nil
 }
@@ -1804,7 +1904,7 @@ type ListResourceHistoryRequest struct {
 
 func (x *ListResourceHistoryRequest) Reset() {
 	*x = ListResourceHistoryRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[17]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +1916,7 @@ func (x *ListResourceHistoryRequest) String() string {
 func (*ListResourceHistoryRequest) ProtoMessage() {}
 
 func (x *ListResourceHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[17]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +1929,7 @@ func (x *ListResourceHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourceHistoryRequest.ProtoReflect.Descriptor instead.
 func (*ListResourceHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{17}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListResourceHistoryRequest) GetKind() string {
@@ -1903,7 +2003,7 @@ type ResourceVersion struct {
 
 func (x *ResourceVersion) Reset() {
 	*x = ResourceVersion{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[18]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1915,7 +2015,7 @@ func (x *ResourceVersion) String() string {
 func (*ResourceVersion) ProtoMessage() {}
 
 func (x *ResourceVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[18]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1928,7 +2028,7 @@ func (x *ResourceVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceVersion.ProtoReflect.Descriptor instead.
 func (*ResourceVersion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{18}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResourceVersion) GetResource() *Resource {
@@ -1964,7 +2064,7 @@ type ListResourceHistoryResponse struct {
 
 func (x *ListResourceHistoryResponse) Reset() {
 	*x = ListResourceHistoryResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[19]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2076,7 @@ func (x *ListResourceHistoryResponse) String() string {
 func (*ListResourceHistoryResponse) ProtoMessage() {}
 
 func (x *ListResourceHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[19]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2089,7 @@ func (x *ListResourceHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourceHistoryResponse.ProtoReflect.Descriptor instead.
 func (*ListResourceHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{19}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListResourceHistoryResponse) GetHeader() *ReadHeader {
@@ -2033,7 +2133,7 @@ type RollbackResourceRequest struct {
 
 func (x *RollbackResourceRequest) Reset() {
 	*x = RollbackResourceRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[20]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2045,7 +2145,7 @@ func (x *RollbackResourceRequest) String() string {
 func (*RollbackResourceRequest) ProtoMessage() {}
 
 func (x *RollbackResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[20]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2158,7 @@ func (x *RollbackResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackResourceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackResourceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{20}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RollbackResourceRequest) GetKind() string {
@@ -2131,7 +2231,7 @@ type RollbackResourceResponse struct {
 
 func (x *RollbackResourceResponse) Reset() {
 	*x = RollbackResourceResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[21]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +2243,7 @@ func (x *RollbackResourceResponse) String() string {
 func (*RollbackResourceResponse) ProtoMessage() {}
 
 func (x *RollbackResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[21]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2256,7 @@ func (x *RollbackResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackResourceResponse.ProtoReflect.Descriptor instead.
 func (*RollbackResourceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RollbackResourceResponse) GetHeader() *WriteHeader {
@@ -2213,7 +2313,7 @@ type WatchResourcesRequest struct {
 
 func (x *WatchResourcesRequest) Reset() {
 	*x = WatchResourcesRequest{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[22]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2225,7 +2325,7 @@ func (x *WatchResourcesRequest) String() string {
 func (*WatchResourcesRequest) ProtoMessage() {}
 
 func (x *WatchResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[22]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2238,7 +2338,7 @@ func (x *WatchResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResourcesRequest.ProtoReflect.Descriptor instead.
 func (*WatchResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WatchResourcesRequest) GetKind() string {
@@ -2325,7 +2425,7 @@ type WatchResourcesResponse struct {
 
 func (x *WatchResourcesResponse) Reset() {
 	*x = WatchResourcesResponse{}
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[23]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2337,7 +2437,7 @@ func (x *WatchResourcesResponse) String() string {
 func (*WatchResourcesResponse) ProtoMessage() {}
 
 func (x *WatchResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_kinds_proto_msgTypes[23]
+	mi := &file_supercluster_v1_kinds_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2350,7 +2450,7 @@ func (x *WatchResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResourcesResponse.ProtoReflect.Descriptor instead.
 func (*WatchResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{23}
+	return file_supercluster_v1_kinds_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WatchResourcesResponse) GetEvents() []*Event {
@@ -2460,17 +2560,30 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\aat_once\x18\x02 \x01(\bR\x06atOnce\"\x84\x01\n" +
 	"\x16CheckResourcesResponse\x128\n" +
 	"\aresults\x18\x01 \x03(\v2\x1e.supercluster.v1.DocumentCheckR\aresults\x120\n" +
-	"\x05steps\x18\x02 \x03(\v2\x1a.supercluster.v1.ApplyStepR\x05steps\"a\n" +
+	"\x05steps\x18\x02 \x03(\v2\x1a.supercluster.v1.ApplyStepR\x05steps\"\xaa\x01\n" +
 	"\rDocumentCheck\x124\n" +
 	"\x05error\x18\x01 \x01(\v2\x1e.supercluster.v1.DocumentErrorR\x05error\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x93\x01\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12G\n" +
+	"\x0fwarning_reasons\x18\x03 \x03(\v2\x1e.supercluster.v1.WarningReasonR\x0ewarningReasons\"\xc4\x01\n" +
+	"\rWarningReason\x12\x18\n" +
+	"\awarning\x18\x01 \x01(\tR\awarning\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12E\n" +
+	"\adetails\x18\x03 \x03(\v2+.supercluster.v1.WarningReason.DetailsEntryR\adetails\x1a:\n" +
+	"\fDetailsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x02\n" +
 	"\rDocumentError\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
 	"\x04hint\x18\x04 \x01(\tR\x04hint\x12\x12\n" +
 	"\x04line\x18\x05 \x01(\rR\x04line\x12\x16\n" +
-	"\x06column\x18\x06 \x01(\rR\x06column\"a\n" +
+	"\x06column\x18\x06 \x01(\rR\x06column\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12E\n" +
+	"\adetails\x18\b \x03(\v2+.supercluster.v1.DocumentError.DetailsEntryR\adetails\x1a:\n" +
+	"\fDetailsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"a\n" +
 	"\tApplyStep\x12\x1c\n" +
 	"\tdocuments\x18\x01 \x03(\rR\tdocuments\x12 \n" +
 	"\vtransaction\x18\x02 \x01(\bR\vtransaction\x12\x14\n" +
@@ -2518,10 +2631,11 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x0fexpect_revision\x18\x05 \x01(\x04R\x0eexpectRevision\x127\n" +
 	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x14\n" +
 	"\x05force\x18\a \x01(\bR\x05force\x12\x18\n" +
-	"\adestroy\x18\b \x01(\bR\adestroy\"j\n" +
+	"\adestroy\x18\b \x01(\bR\adestroy\"\xb3\x01\n" +
 	"\x16DeleteResourceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xc5\x02\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12G\n" +
+	"\x0fwarning_reasons\x18\x03 \x03(\v2\x1e.supercluster.v1.WarningReasonR\x0ewarningReasons\"\xc5\x02\n" +
 	"\x1aListResourceHistoryRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -2610,7 +2724,7 @@ func file_supercluster_v1_kinds_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_kinds_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_supercluster_v1_kinds_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_supercluster_v1_kinds_proto_goTypes = []any{
 	(CandidateState)(0),                 // 0: supercluster.v1.CandidateState
 	(*Resource)(nil),                    // 1: supercluster.v1.Resource
@@ -2620,148 +2734,155 @@ var file_supercluster_v1_kinds_proto_goTypes = []any{
 	(*CheckResourcesRequest)(nil),       // 5: supercluster.v1.CheckResourcesRequest
 	(*CheckResourcesResponse)(nil),      // 6: supercluster.v1.CheckResourcesResponse
 	(*DocumentCheck)(nil),               // 7: supercluster.v1.DocumentCheck
-	(*DocumentError)(nil),               // 8: supercluster.v1.DocumentError
-	(*ApplyStep)(nil),                   // 9: supercluster.v1.ApplyStep
-	(*ApplyResourcesRequest)(nil),       // 10: supercluster.v1.ApplyResourcesRequest
-	(*ApplyResourcesResponse)(nil),      // 11: supercluster.v1.ApplyResourcesResponse
-	(*GetResourceRequest)(nil),          // 12: supercluster.v1.GetResourceRequest
-	(*GetResourceResponse)(nil),         // 13: supercluster.v1.GetResourceResponse
-	(*ListResourcesRequest)(nil),        // 14: supercluster.v1.ListResourcesRequest
-	(*ListResourcesResponse)(nil),       // 15: supercluster.v1.ListResourcesResponse
-	(*DeleteResourceRequest)(nil),       // 16: supercluster.v1.DeleteResourceRequest
-	(*DeleteResourceResponse)(nil),      // 17: supercluster.v1.DeleteResourceResponse
-	(*ListResourceHistoryRequest)(nil),  // 18: supercluster.v1.ListResourceHistoryRequest
-	(*ResourceVersion)(nil),             // 19: supercluster.v1.ResourceVersion
-	(*ListResourceHistoryResponse)(nil), // 20: supercluster.v1.ListResourceHistoryResponse
-	(*RollbackResourceRequest)(nil),     // 21: supercluster.v1.RollbackResourceRequest
-	(*RollbackResourceResponse)(nil),    // 22: supercluster.v1.RollbackResourceResponse
-	(*WatchResourcesRequest)(nil),       // 23: supercluster.v1.WatchResourcesRequest
-	(*WatchResourcesResponse)(nil),      // 24: supercluster.v1.WatchResourcesResponse
-	(*Service)(nil),                     // 25: supercluster.v1.Service
-	(*Route)(nil),                       // 26: supercluster.v1.Route
-	(*Config)(nil),                      // 27: supercluster.v1.Config
-	(*Schema)(nil),                      // 28: supercluster.v1.Schema
-	(*Tenant)(nil),                      // 29: supercluster.v1.Tenant
-	(*Namespace)(nil),                   // 30: supercluster.v1.Namespace
-	(*Placement)(nil),                   // 31: supercluster.v1.Placement
-	(*BackupSchedule)(nil),              // 32: supercluster.v1.BackupSchedule
-	(*Fault)(nil),                       // 33: supercluster.v1.Fault
-	(*Resilience)(nil),                  // 34: supercluster.v1.Resilience
-	(*Transform)(nil),                   // 35: supercluster.v1.Transform
-	(*Gateway)(nil),                     // 36: supercluster.v1.Gateway
-	(*TLSCertificate)(nil),              // 37: supercluster.v1.TLSCertificate
-	(*Telemetry)(nil),                   // 38: supercluster.v1.Telemetry
-	(*Waf)(nil),                         // 39: supercluster.v1.Waf
-	(*Limit)(nil),                       // 40: supercluster.v1.Limit
-	(*Access)(nil),                      // 41: supercluster.v1.Access
-	(*Consumer)(nil),                    // 42: supercluster.v1.Consumer
-	(*Role)(nil),                        // 43: supercluster.v1.Role
-	(*Binding)(nil),                     // 44: supercluster.v1.Binding
-	(*Webhook)(nil),                     // 45: supercluster.v1.Webhook
-	(*Flag)(nil),                        // 46: supercluster.v1.Flag
-	(*Secret)(nil),                      // 47: supercluster.v1.Secret
-	(*Intention)(nil),                   // 48: supercluster.v1.Intention
-	(*MeshPolicy)(nil),                  // 49: supercluster.v1.MeshPolicy
-	(*Discovery)(nil),                   // 50: supercluster.v1.Discovery
-	(*FailoverPolicy)(nil),              // 51: supercluster.v1.FailoverPolicy
-	(*Frontend)(nil),                    // 52: supercluster.v1.Frontend
-	(*timestamppb.Timestamp)(nil),       // 53: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                // 54: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                 // 55: supercluster.v1.WriteHeader
-	(*Instance)(nil),                    // 56: supercluster.v1.Instance
-	(*ReadOptions)(nil),                 // 57: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                  // 58: supercluster.v1.ReadHeader
-	(*durationpb.Duration)(nil),         // 59: google.protobuf.Duration
-	(*Event)(nil),                       // 60: supercluster.v1.Event
-	(*SourcePosition)(nil),              // 61: supercluster.v1.SourcePosition
+	(*WarningReason)(nil),               // 8: supercluster.v1.WarningReason
+	(*DocumentError)(nil),               // 9: supercluster.v1.DocumentError
+	(*ApplyStep)(nil),                   // 10: supercluster.v1.ApplyStep
+	(*ApplyResourcesRequest)(nil),       // 11: supercluster.v1.ApplyResourcesRequest
+	(*ApplyResourcesResponse)(nil),      // 12: supercluster.v1.ApplyResourcesResponse
+	(*GetResourceRequest)(nil),          // 13: supercluster.v1.GetResourceRequest
+	(*GetResourceResponse)(nil),         // 14: supercluster.v1.GetResourceResponse
+	(*ListResourcesRequest)(nil),        // 15: supercluster.v1.ListResourcesRequest
+	(*ListResourcesResponse)(nil),       // 16: supercluster.v1.ListResourcesResponse
+	(*DeleteResourceRequest)(nil),       // 17: supercluster.v1.DeleteResourceRequest
+	(*DeleteResourceResponse)(nil),      // 18: supercluster.v1.DeleteResourceResponse
+	(*ListResourceHistoryRequest)(nil),  // 19: supercluster.v1.ListResourceHistoryRequest
+	(*ResourceVersion)(nil),             // 20: supercluster.v1.ResourceVersion
+	(*ListResourceHistoryResponse)(nil), // 21: supercluster.v1.ListResourceHistoryResponse
+	(*RollbackResourceRequest)(nil),     // 22: supercluster.v1.RollbackResourceRequest
+	(*RollbackResourceResponse)(nil),    // 23: supercluster.v1.RollbackResourceResponse
+	(*WatchResourcesRequest)(nil),       // 24: supercluster.v1.WatchResourcesRequest
+	(*WatchResourcesResponse)(nil),      // 25: supercluster.v1.WatchResourcesResponse
+	nil,                                 // 26: supercluster.v1.WarningReason.DetailsEntry
+	nil,                                 // 27: supercluster.v1.DocumentError.DetailsEntry
+	(*Service)(nil),                     // 28: supercluster.v1.Service
+	(*Route)(nil),                       // 29: supercluster.v1.Route
+	(*Config)(nil),                      // 30: supercluster.v1.Config
+	(*Schema)(nil),                      // 31: supercluster.v1.Schema
+	(*Tenant)(nil),                      // 32: supercluster.v1.Tenant
+	(*Namespace)(nil),                   // 33: supercluster.v1.Namespace
+	(*Placement)(nil),                   // 34: supercluster.v1.Placement
+	(*BackupSchedule)(nil),              // 35: supercluster.v1.BackupSchedule
+	(*Fault)(nil),                       // 36: supercluster.v1.Fault
+	(*Resilience)(nil),                  // 37: supercluster.v1.Resilience
+	(*Transform)(nil),                   // 38: supercluster.v1.Transform
+	(*Gateway)(nil),                     // 39: supercluster.v1.Gateway
+	(*TLSCertificate)(nil),              // 40: supercluster.v1.TLSCertificate
+	(*Telemetry)(nil),                   // 41: supercluster.v1.Telemetry
+	(*Waf)(nil),                         // 42: supercluster.v1.Waf
+	(*Limit)(nil),                       // 43: supercluster.v1.Limit
+	(*Access)(nil),                      // 44: supercluster.v1.Access
+	(*Consumer)(nil),                    // 45: supercluster.v1.Consumer
+	(*Role)(nil),                        // 46: supercluster.v1.Role
+	(*Binding)(nil),                     // 47: supercluster.v1.Binding
+	(*Webhook)(nil),                     // 48: supercluster.v1.Webhook
+	(*Flag)(nil),                        // 49: supercluster.v1.Flag
+	(*Secret)(nil),                      // 50: supercluster.v1.Secret
+	(*Intention)(nil),                   // 51: supercluster.v1.Intention
+	(*MeshPolicy)(nil),                  // 52: supercluster.v1.MeshPolicy
+	(*Discovery)(nil),                   // 53: supercluster.v1.Discovery
+	(*FailoverPolicy)(nil),              // 54: supercluster.v1.FailoverPolicy
+	(*Frontend)(nil),                    // 55: supercluster.v1.Frontend
+	(*timestamppb.Timestamp)(nil),       // 56: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                // 57: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                 // 58: supercluster.v1.WriteHeader
+	(*Instance)(nil),                    // 59: supercluster.v1.Instance
+	(*ReadOptions)(nil),                 // 60: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                  // 61: supercluster.v1.ReadHeader
+	(*durationpb.Duration)(nil),         // 62: google.protobuf.Duration
+	(*Event)(nil),                       // 63: supercluster.v1.Event
+	(*SourcePosition)(nil),              // 64: supercluster.v1.SourcePosition
 }
 var file_supercluster_v1_kinds_proto_depIdxs = []int32{
-	25, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
-	26, // 1: supercluster.v1.Resource.route:type_name -> supercluster.v1.Route
-	27, // 2: supercluster.v1.Resource.config:type_name -> supercluster.v1.Config
-	28, // 3: supercluster.v1.Resource.schema:type_name -> supercluster.v1.Schema
-	29, // 4: supercluster.v1.Resource.tenant:type_name -> supercluster.v1.Tenant
-	30, // 5: supercluster.v1.Resource.namespace:type_name -> supercluster.v1.Namespace
-	31, // 6: supercluster.v1.Resource.placement:type_name -> supercluster.v1.Placement
-	32, // 7: supercluster.v1.Resource.backup_schedule:type_name -> supercluster.v1.BackupSchedule
-	33, // 8: supercluster.v1.Resource.fault:type_name -> supercluster.v1.Fault
-	34, // 9: supercluster.v1.Resource.resilience:type_name -> supercluster.v1.Resilience
-	35, // 10: supercluster.v1.Resource.transform:type_name -> supercluster.v1.Transform
-	36, // 11: supercluster.v1.Resource.gateway:type_name -> supercluster.v1.Gateway
-	37, // 12: supercluster.v1.Resource.certificate:type_name -> supercluster.v1.TLSCertificate
-	38, // 13: supercluster.v1.Resource.telemetry:type_name -> supercluster.v1.Telemetry
-	39, // 14: supercluster.v1.Resource.waf:type_name -> supercluster.v1.Waf
-	40, // 15: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
-	41, // 16: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
-	42, // 17: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
-	43, // 18: supercluster.v1.Resource.role:type_name -> supercluster.v1.Role
-	44, // 19: supercluster.v1.Resource.binding:type_name -> supercluster.v1.Binding
-	45, // 20: supercluster.v1.Resource.webhook:type_name -> supercluster.v1.Webhook
-	46, // 21: supercluster.v1.Resource.flag:type_name -> supercluster.v1.Flag
-	47, // 22: supercluster.v1.Resource.secret:type_name -> supercluster.v1.Secret
-	48, // 23: supercluster.v1.Resource.intention:type_name -> supercluster.v1.Intention
-	49, // 24: supercluster.v1.Resource.mesh:type_name -> supercluster.v1.MeshPolicy
-	50, // 25: supercluster.v1.Resource.discovery:type_name -> supercluster.v1.Discovery
-	51, // 26: supercluster.v1.Resource.failover:type_name -> supercluster.v1.FailoverPolicy
-	52, // 27: supercluster.v1.Resource.frontend:type_name -> supercluster.v1.Frontend
-	53, // 28: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
-	53, // 29: supercluster.v1.Resource.overridden_until:type_name -> google.protobuf.Timestamp
+	28, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
+	29, // 1: supercluster.v1.Resource.route:type_name -> supercluster.v1.Route
+	30, // 2: supercluster.v1.Resource.config:type_name -> supercluster.v1.Config
+	31, // 3: supercluster.v1.Resource.schema:type_name -> supercluster.v1.Schema
+	32, // 4: supercluster.v1.Resource.tenant:type_name -> supercluster.v1.Tenant
+	33, // 5: supercluster.v1.Resource.namespace:type_name -> supercluster.v1.Namespace
+	34, // 6: supercluster.v1.Resource.placement:type_name -> supercluster.v1.Placement
+	35, // 7: supercluster.v1.Resource.backup_schedule:type_name -> supercluster.v1.BackupSchedule
+	36, // 8: supercluster.v1.Resource.fault:type_name -> supercluster.v1.Fault
+	37, // 9: supercluster.v1.Resource.resilience:type_name -> supercluster.v1.Resilience
+	38, // 10: supercluster.v1.Resource.transform:type_name -> supercluster.v1.Transform
+	39, // 11: supercluster.v1.Resource.gateway:type_name -> supercluster.v1.Gateway
+	40, // 12: supercluster.v1.Resource.certificate:type_name -> supercluster.v1.TLSCertificate
+	41, // 13: supercluster.v1.Resource.telemetry:type_name -> supercluster.v1.Telemetry
+	42, // 14: supercluster.v1.Resource.waf:type_name -> supercluster.v1.Waf
+	43, // 15: supercluster.v1.Resource.limit:type_name -> supercluster.v1.Limit
+	44, // 16: supercluster.v1.Resource.access:type_name -> supercluster.v1.Access
+	45, // 17: supercluster.v1.Resource.consumer:type_name -> supercluster.v1.Consumer
+	46, // 18: supercluster.v1.Resource.role:type_name -> supercluster.v1.Role
+	47, // 19: supercluster.v1.Resource.binding:type_name -> supercluster.v1.Binding
+	48, // 20: supercluster.v1.Resource.webhook:type_name -> supercluster.v1.Webhook
+	49, // 21: supercluster.v1.Resource.flag:type_name -> supercluster.v1.Flag
+	50, // 22: supercluster.v1.Resource.secret:type_name -> supercluster.v1.Secret
+	51, // 23: supercluster.v1.Resource.intention:type_name -> supercluster.v1.Intention
+	52, // 24: supercluster.v1.Resource.mesh:type_name -> supercluster.v1.MeshPolicy
+	53, // 25: supercluster.v1.Resource.discovery:type_name -> supercluster.v1.Discovery
+	54, // 26: supercluster.v1.Resource.failover:type_name -> supercluster.v1.FailoverPolicy
+	55, // 27: supercluster.v1.Resource.frontend:type_name -> supercluster.v1.Frontend
+	56, // 28: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
+	56, // 29: supercluster.v1.Resource.overridden_until:type_name -> google.protobuf.Timestamp
 	1,  // 30: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	54, // 31: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	55, // 32: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	57, // 31: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	58, // 32: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
 	1,  // 33: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
 	1,  // 34: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
-	56, // 35: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
+	59, // 35: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
 	4,  // 36: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
 	7,  // 37: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
-	9,  // 38: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
-	8,  // 39: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
-	4,  // 40: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
-	54, // 41: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
-	55, // 42: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
-	57, // 43: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	58, // 44: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	1,  // 45: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	57, // 46: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	58, // 47: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	1,  // 48: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	54, // 49: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	55, // 50: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	57, // 51: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	1,  // 52: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	0,  // 53: supercluster.v1.ResourceVersion.candidate:type_name -> supercluster.v1.CandidateState
-	58, // 54: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	19, // 55: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	54, // 56: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	55, // 57: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	1,  // 58: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	59, // 59: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	60, // 60: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	53, // 61: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	61, // 62: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	2,  // 63: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	5,  // 64: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
-	10, // 65: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
-	12, // 66: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	14, // 67: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	16, // 68: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	18, // 69: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	21, // 70: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	23, // 71: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	3,  // 72: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	6,  // 73: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
-	11, // 74: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
-	13, // 75: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	15, // 76: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	17, // 77: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	20, // 78: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	22, // 79: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	24, // 80: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	72, // [72:81] is the sub-list for method output_type
-	63, // [63:72] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	10, // 38: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
+	9,  // 39: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
+	8,  // 40: supercluster.v1.DocumentCheck.warning_reasons:type_name -> supercluster.v1.WarningReason
+	26, // 41: supercluster.v1.WarningReason.details:type_name -> supercluster.v1.WarningReason.DetailsEntry
+	27, // 42: supercluster.v1.DocumentError.details:type_name -> supercluster.v1.DocumentError.DetailsEntry
+	4,  // 43: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
+	57, // 44: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
+	58, // 45: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
+	60, // 46: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	61, // 47: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	1,  // 48: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	60, // 49: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	61, // 50: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	1,  // 51: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	57, // 52: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	58, // 53: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	8,  // 54: supercluster.v1.DeleteResourceResponse.warning_reasons:type_name -> supercluster.v1.WarningReason
+	60, // 55: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	1,  // 56: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	0,  // 57: supercluster.v1.ResourceVersion.candidate:type_name -> supercluster.v1.CandidateState
+	61, // 58: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	20, // 59: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	57, // 60: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	58, // 61: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	1,  // 62: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	62, // 63: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	63, // 64: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	56, // 65: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	64, // 66: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	2,  // 67: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	5,  // 68: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
+	11, // 69: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
+	13, // 70: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	15, // 71: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	17, // 72: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	19, // 73: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	22, // 74: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	24, // 75: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	3,  // 76: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	6,  // 77: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
+	12, // 78: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
+	14, // 79: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	16, // 80: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	18, // 81: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	21, // 82: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	23, // 83: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	25, // 84: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	76, // [76:85] is the sub-list for method output_type
+	67, // [67:76] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }
@@ -2826,14 +2947,14 @@ func file_supercluster_v1_kinds_proto_init() {
 		(*Document_Resource)(nil),
 		(*Document_Instance)(nil),
 	}
-	file_supercluster_v1_kinds_proto_msgTypes[18].OneofWrappers = []any{}
+	file_supercluster_v1_kinds_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_kinds_proto_rawDesc), len(file_supercluster_v1_kinds_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

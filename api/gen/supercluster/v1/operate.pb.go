@@ -2162,9 +2162,11 @@ type MakeBootstrapResponse struct {
 	// the region. Unset, which means 5 s, while the region has a server of an earlier release.
 	SidecarStatsInterval *durationpb.Duration `protobuf:"bytes,8,opt,name=sidecar_stats_interval,json=sidecarStatsInterval,proto3" json:"sidecar_stats_interval,omitempty"`
 	// True if the server can serve the proxies of other regions. A server of an earlier release never sets it.
-	Guests        bool `protobuf:"varint,9,opt,name=guests,proto3" json:"guests,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Guests bool `protobuf:"varint,9,opt,name=guests,proto3" json:"guests,omitempty"`
+	// The reason code of `mesh_problem`, if it has one.
+	MeshProblemReason string `protobuf:"bytes,10,opt,name=mesh_problem_reason,json=meshProblemReason,proto3" json:"mesh_problem_reason,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *MakeBootstrapResponse) Reset() {
@@ -2258,6 +2260,13 @@ func (x *MakeBootstrapResponse) GetGuests() bool {
 		return x.Guests
 	}
 	return false
+}
+
+func (x *MakeBootstrapResponse) GetMeshProblemReason() string {
+	if x != nil {
+		return x.MeshProblemReason
+	}
+	return ""
 }
 
 var File_supercluster_v1_operate_proto protoreflect.FileDescriptor
@@ -2444,7 +2453,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\x02id\"D\n" +
 	"\x10GetProxyResponse\x120\n" +
 	"\aproxies\x18\x01 \x03(\v2\x16.supercluster.v1.ProxyR\aproxies\"\x16\n" +
-	"\x14MakeBootstrapRequest\"\xb1\x02\n" +
+	"\x14MakeBootstrapRequest\"\xe1\x02\n" +
 	"\x15MakeBootstrapResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
 	"\aservers\x18\x02 \x03(\tR\aservers\x12\x10\n" +
@@ -2454,7 +2463,9 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\fmesh_problem\x18\x06 \x01(\tR\vmeshProblem\x12 \n" +
 	"\vtransparent\x18\a \x01(\bR\vtransparent\x12O\n" +
 	"\x16sidecar_stats_interval\x18\b \x01(\v2\x19.google.protobuf.DurationR\x14sidecarStatsInterval\x12\x16\n" +
-	"\x06guests\x18\t \x01(\bR\x06guests*k\n" +
+	"\x06guests\x18\t \x01(\bR\x06guests\x12.\n" +
+	"\x13mesh_problem_reason\x18\n" +
+	" \x01(\tR\x11meshProblemReason*k\n" +
 	"\tTrafficBy\x12\x1a\n" +
 	"\x16TRAFFIC_BY_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TRAFFIC_BY_SERVICE\x10\x01\x12\x14\n" +

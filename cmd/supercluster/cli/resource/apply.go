@@ -21,6 +21,8 @@ type applied struct {
 	diff string
 	// ownWarnings are the warnings that do not come from a server.
 	ownWarnings []string
+	// reasons has the reason codes that the server has given for its warnings.
+	reasons []*pb.WarningReason
 	// retired is set for an instance that is only written to take it out of service, and is then deleted.
 	retired bool
 	// onlyHere is set for a route with a backend that no other region has.

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -54,9 +54,13 @@ func (p *pruner) checkRenamed(ctx context.Context, x *applied, leaving map[regis
 	}
 	e := entrancesOf(x.Item())[0]
 	// The server has compared the route with all others, so most routes need no reads.
-	warnings := strings.Join(x.Warnings, "\n")
-	takesOver := strings.Contains(warnings, "the requests that this route takes over")
-	if len(e.services) == 0 || !takesOver && !slices.ContainsFunc(x.Warnings, shadowedBy.MatchString) {
+	rivals, suspect := map[string]bool{}, false
+	for _, text := range x.Warnings {
+		w := status.Warning(text, x.reasons)
+		rivals[w.Details["route"]] = true
+		suspect = suspect || w.Reason == fault.PolicyBypassed || w.Reason == fault.RouteShadowed
+	}
+	if len(e.services) == 0 || !suspect {
 		return nil
 	}
 	normal, _ := registry.Normal(x.Kind, route) // the server has validated it
@@ -65,7 +69,7 @@ func (p *pruner) checkRenamed(ctx context.Context, x *applied, leaving map[regis
 		old := g.target()
 		replaces := func(o guard) bool { return o.Kind == g.Kind && e.has(o) }
 		if old.Kind != record.KindRoute || p.documents[old] || leaving[old] || g.document == nil ||
-			!strings.Contains(warnings, fmt.Sprintf("route %q", old.Name)) || slices.ContainsFunc(guards, replaces) {
+			!rivals[old.Name] || slices.ContainsFunc(guards, replaces) {
 			continue
 		}
 		stored, _ := p.storedEntry(ctx, old, 1)

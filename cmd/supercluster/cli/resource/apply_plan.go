@@ -14,6 +14,7 @@ import (
 
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -115,11 +116,11 @@ func (r *applyRun) check(ctx context.Context, part checkPart, found *problems) (
 	}
 	for i := part.repeated; i < len(part.documents); i++ {
 		x, result := part.documents[i], resp.GetResults()[i]
-		x.Warnings = append(slices.Clip(x.ownWarnings), result.GetWarnings()...)
-		if e := result.GetError(); e != nil {
-			kind, _ := fault.KindNamed(e.GetKind())
-			hint := cmp.Or(r.renameHint(ctx, x, e.GetMessage()), e.GetHint())
-			found.add(x, &fault.Error{Kind: kind, Field: e.GetField(), Message: e.GetMessage(), Hint: hint}, r.dry)
+		x.Warnings, x.reasons = append(slices.Clip(x.ownWarnings), result.GetWarnings()...), result.GetWarningReasons()
+		if result.GetError() != nil {
+			e := status.FromDocument(result.GetError())
+			e.Hint = cmp.Or(r.renameHint(ctx, x, e), e.Hint)
+			found.add(x, e, r.dry)
 		}
 	}
 	noteTakeover(part.documents)

@@ -8,6 +8,7 @@ import (
 
 	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -53,6 +54,17 @@ type applyResult struct {
 	Revision uint64   `json:"revision,omitempty,string"`
 	Warnings []string `json:"warnings,omitempty"`
 	Diff     string   `json:"diff,omitempty"`
+
+	WarningReasons []*pb.WarningReason `json:"warning_reasons,omitempty"`
+}
+
+// reasonsOf returns the reason codes of the warnings that a command shows. sent are those that the server has given.
+func reasonsOf(texts []string, sent []*pb.WarningReason) []*pb.WarningReason {
+	var all []fault.Warning
+	for _, text := range texts {
+		all = append(all, status.Warning(text, sent))
+	}
+	return status.WarningReasons(all)
 }
 
 const (
@@ -303,7 +315,8 @@ func (r *applyRun) report(x *applied, result string, h *pb.WriteHeader) {
 	r.noteForwarded(ref, h)
 	r.results = append(r.results, applyResult{
 		Kind: kind, Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Result: result,
-		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.Warnings, Diff: x.diff,
+		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.Warnings, WarningReasons: reasonsOf(x.Warnings, x.reasons),
+		Diff: x.diff,
 	})
 	r.a.Warn(kind, x.Name, x.Warnings)
 	switch result {

@@ -2,7 +2,6 @@ package resource
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -165,9 +165,6 @@ func (r *applyRun) runSet(ctx context.Context, steps []applyStep) (err error) {
 	return p.prune(ctx, obsolete)
 }
 
-// shadowedBy matches the warning that a renamed route gets while its old name exists.
-var shadowedBy = regexp.MustCompile(`^the route is shadowed and never matches: route "([^"]+)" receives`)
-
 // prepare makes the checks that precede the writes. It returns the members to prune, and the final steps.
 func (p *pruner) prepare(ctx context.Context, steps []applyStep) (obsolete []registry.Ref, _ []applyStep, err error) {
 	r := p.r
@@ -196,9 +193,10 @@ func (p *pruner) prepare(ctx context.Context, steps []applyStep) (obsolete []reg
 		all = append(all, step.documents...)
 	}
 	for _, x := range all {
-		x.Warnings = slices.DeleteFunc(x.Warnings, func(w string) bool {
-			m := shadowedBy.FindStringSubmatch(w)
-			return m != nil && slices.Contains(obsolete, registry.Ref{NamespaceKey: x.Item().NamespaceKey, Kind: record.KindRoute, Name: m[1]})
+		x.Warnings = slices.DeleteFunc(x.Warnings, func(text string) bool { // a renamed route is shadowed while its old name exists
+			w := status.Warning(text, x.reasons)
+			by := registry.Ref{NamespaceKey: x.Item().NamespaceKey, Kind: record.KindRoute, Name: w.Details["route"]}
+			return w.Reason == fault.RouteShadowed && slices.Contains(obsolete, by)
 		})
 	}
 	if !r.dry { // this checks the permissions for all documents

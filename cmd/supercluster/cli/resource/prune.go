@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -166,9 +167,6 @@ func (p *pruner) isObsolete(ref registry.Ref) bool {
 	return found
 }
 
-// leftBehindWarning matches the warning about a policy whose target was deleted.
-var leftBehindWarning = regexp.MustCompile(`^([a-z]+) "([^"]+)" has no effect`)
-
 func (p *pruner) delete(ctx context.Context, x *candidate) (_ *pb.WriteHeader, err error) {
 	c := p.r.c
 	req := &pb.DeleteResourceRequest{Kind: x.Kind.Name(), Tenant: x.Tenant, Namespace: x.Namespace, Name: x.Name}
@@ -185,9 +183,11 @@ func (p *pruner) delete(ctx context.Context, x *candidate) (_ *pb.WriteHeader, e
 		return resp.GetHeader(), err
 	}
 	resp, err := c.Resources.DeleteResource(ctx, req)
-	x.warnings = slices.DeleteFunc(resp.GetWarnings(), func(w string) bool {
-		m := leftBehindWarning.FindStringSubmatch(w)
-		return m != nil && p.isObsolete(registry.Ref{NamespaceKey: x.NamespaceKey, Kind: record.KindNamed(m[1]), Name: m[2]})
+	x.reasons = resp.GetWarningReasons()
+	x.warnings = slices.DeleteFunc(resp.GetWarnings(), func(text string) bool {
+		w := status.Warning(text, x.reasons)
+		policy := registry.Ref{NamespaceKey: x.NamespaceKey, Kind: record.KindNamed(w.Details["kind"]), Name: w.Details["name"]}
+		return w.Reason == fault.PolicyWithoutTarget && p.isObsolete(policy)
 	})
 	return resp.GetHeader(), err
 }
@@ -234,7 +234,7 @@ func (r *applyRun) reportObsolete(x *candidate, title string, h *pb.WriteHeader)
 	r.noteForwarded(x.Ref, h)
 	r.results = append(r.results, applyResult{
 		Kind: x.Kind.Name(), Tenant: x.Tenant, Namespace: x.Namespace, Name: x.Name, Result: x.result, Reason: x.reason,
-		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.warnings,
+		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.warnings, WarningReasons: reasonsOf(x.warnings, x.reasons),
 	})
 	r.a.Warn(x.Kind.Name(), x.Name, x.warnings)
 	text := x.result

@@ -25,6 +25,7 @@ type candidate struct {
 	// result is empty as long as nothing prevents the deletion.
 	result, reason string
 	warnings       []string
+	reasons        []*pb.WarningReason
 }
 
 func (x *candidate) decide(result, reason string) { x.result, x.reason = result, reason }

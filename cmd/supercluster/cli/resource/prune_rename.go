@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -18,18 +17,14 @@ import (
 	"supercluster/xds/ir"
 )
 
-// takenBy matches the errors about a target or credential that another resource of the same kind has.
-var takenBy = regexp.MustCompile(`already (?:has the [a-z]+ policy|used by consumer|a key of consumer) "([^"]+)"$`)
-
 // renameHint explains how to replace the obsolete member with which a document conflicts. It returns the
 // empty string for other errors. The server's hint, to delete the old policy first, leaves its target unprotected.
-func (r *applyRun) renameHint(ctx context.Context, x *applied, message string) string {
-	m := takenBy.FindStringSubmatch(message)
-	if !r.prune || m == nil {
+func (r *applyRun) renameHint(ctx context.Context, x *applied, e *fault.Error) string {
+	if !r.prune || e.Reason != fault.Taken {
 		return ""
 	}
 	old := x.Item().Ref
-	old.Name = m[1]
+	old.Name = e.Details["name"]
 	if slices.ContainsFunc(r.all, func(y applied) bool { return y.Name == old.Name && y.Item().Ref == old }) {
 		return ""
 	}

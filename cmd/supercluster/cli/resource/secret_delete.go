@@ -3,12 +3,12 @@ package resource
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/secretspec"
@@ -75,17 +75,13 @@ func deleteStoredSecret(ctx context.Context, c *cli.Client, req *pb.DeleteResour
 	return done, err
 }
 
-// firstUse finds the revision in the error for a request ID that was already used.
-var firstUse = regexp.MustCompile(`at revision (\d+)`)
-
 // repeatSecretDeletion sends the request of an earlier run again, whose list of versions that run has outdated. The history shows what
 // it was. The server can only recognize it, or reject it like the request that has failed with reused.
 func repeatSecretDeletion(ctx context.Context, c *cli.Client, req *pb.DeleteResourceRequest, reused error) (secretDeletion, error) {
-	match := firstUse.FindStringSubmatch(reused.Error())
-	if match == nil {
+	revision, err := strconv.ParseUint(status.Public(reused).Details["revision"], 10, 64)
+	if err != nil {
 		return secretDeletion{}, reused
 	}
-	revision, _ := strconv.ParseUint(match[1], 10, 64) // the server has printed a revision
 	m, err := c.StoredSecret(ctx, req.GetName(), revision)
 	switch {
 	case fault.Is(err, fault.NotFound):

@@ -6,6 +6,7 @@ import (
 
 	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -135,7 +136,8 @@ func retired(route *applied, service registry.Ref, in *pb.Instance) applied {
 func noteTakeover(all []*applied) {
 	federated := map[registry.Ref]bool{}
 	for _, x := range all {
-		if i := slices.Index(x.Warnings, registry.TakeoverWarning); i >= 0 && x.Origin != "" {
+		isLocal := func(text string) bool { return status.Warning(text, x.reasons).Reason == fault.LocalBackends }
+		if i := slices.IndexFunc(x.Warnings, isLocal); i >= 0 && x.Origin != "" {
 			x.Warnings, federated[x.Item().Ref] = slices.Delete(x.Warnings, i, i+1), true
 		}
 	}

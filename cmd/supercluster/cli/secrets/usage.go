@@ -31,7 +31,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		e.Message = strings.ReplaceAll(e.Message, strconv.Quote(wrong.GetValue()), "the value")
 	default:
 		e.Message = "unknown flag; it is not shown because it may be a secret value"
-		if !strings.HasPrefix(e.Hint, "did you mean") {
+		if e.Reason != fault.MisspelledFlag {
 			e.Hint = "see `" + cmd.CommandPath() + " --help`"
 		}
 	}

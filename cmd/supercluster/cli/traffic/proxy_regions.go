@@ -86,7 +86,7 @@ func (b *bootstrapFlags) generateForRegions(ctx context.Context, a *cli.App, id 
 		}
 		response := cmp.Or(own.response, &pb.MakeBootstrapResponse{
 			Region: own.Region, Servers: b.knownServers(own), Tls: r.response.GetTls(), Role: r.response.GetRole(),
-			Mesh: r.response.GetMesh(), MeshProblem: r.response.GetMeshProblem(),
+			Mesh: r.response.GetMesh(), MeshProblem: r.response.GetMeshProblem(), MeshProblemReason: r.response.GetMeshProblemReason(),
 		})
 		r.err = r.call(ctx, a, func(ctx context.Context, c *cli.Client) (err error) {
 			data, err = b.generateFrom(ctx, a, c, id, response)

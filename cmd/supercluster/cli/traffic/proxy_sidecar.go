@@ -14,7 +14,6 @@ import (
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
-	"supercluster/secrets/meshca"
 )
 
 // instanceTimeout is how long a sidecar with a status port tries to read its instance.
@@ -80,12 +79,13 @@ func (b *bootstrapFlags) checkSidecar(ctx context.Context, c *cli.Client, who pr
 
 // checkMeshRegion fails if the servers cannot give a sidecar its identity.
 func checkMeshRegion(r *pb.MakeBootstrapResponse) error {
+	problem := &fault.Error{Kind: fault.Unavailable, Message: r.GetMeshProblem(), Reason: fault.Reason(r.GetMeshProblemReason())}
 	switch {
 	case r.GetMesh():
 		return nil
 	case r.GetMeshProblem() == "":
 		return fault.New(fault.Unsupported, "the server does not support the service mesh, which --service requires").WithHint("upgrade all servers of the region")
-	case strings.HasPrefix(r.GetMeshProblem(), meshca.AllSealed):
+	case fault.Received(problem).Reason == fault.AllSealed:
 		return fault.New(fault.Unavailable, "the region cannot issue workload identities: %s", r.GetMeshProblem())
 	default:
 		return fault.New(fault.Unsupported, "the region cannot issue workload identities: %s", r.GetMeshProblem())

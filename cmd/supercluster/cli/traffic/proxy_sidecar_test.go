@@ -11,7 +11,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/secrets/meshca"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -30,7 +29,8 @@ func TestRenderBootstrap_OnlySidecarsTakeTheIntervalOfTheServers(t *testing.T) {
 }
 
 func TestCheckMeshRegion_OnlyASealedRegionIsWaitedFor(t *testing.T) {
-	for problem, waits := range map[string]bool{meshca.AllSealed + ": the KMS is down": true, "the workload CA needs secrets.key": false, "": false} {
+	const sealed = "no node of the region is unsealed: the KMS is down"
+	for problem, waits := range map[string]bool{sealed: true, "the workload CA needs secrets.key": false, "": false} {
 		if err := checkMeshRegion(&pb.MakeBootstrapResponse{MeshProblem: problem}); err == nil || client.Temporary(err) != waits {
 			t.Errorf("%q: %v", problem, err)
 		}
