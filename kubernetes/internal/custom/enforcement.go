@@ -4,11 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/kubernetes/internal/owned"
 	"supercluster/migrate/kubernetes/gatewayapi"
 	"supercluster/region/record"
@@ -19,8 +20,8 @@ const (
 	enforced = "Enforced"
 	// callersOnly ends the message of a policy that the destination does not enforce.
 	callersOnly = "Only gateways and the sidecars of callers check their requests"
-	// displacedBy starts the message of a policy that waits for another one to be deleted.
-	displacedBy = "the target already has the policy "
+	// displaced is the condition of a policy that waits for another one to be deleted. Other objects do not have it.
+	displaced = "Displaced"
 )
 
 // prepareUnit reads what the documents of policies and certificates depend on: the stored ones, and the feature level.
@@ -95,11 +96,15 @@ func (out *outcome) displace(holders map[registry.TargetKey]*object) {
 func (out *outcome) noteDisplaced() {
 	if out.displacedBy != "" {
 		out.State = owned.NotOurs
-		out.Message = fmt.Sprintf("%s%s, which stays in effect until it is deleted", displacedBy, out.displacedBy)
+		out.Message = fmt.Sprintf("the target already has the policy %s, which stays in effect until it is deleted", out.displacedBy)
 	}
 }
 
-func isDisplaced(message string) bool { return strings.HasPrefix(message, displacedBy) }
+// wasDisplaced reports whether the status says that another policy has the target. A status of release 0.5.0 has only the message.
+func (o *object) wasDisplaced(message string) bool {
+	return meta.IsStatusConditionTrue(o.status.Conditions, displaced) ||
+		fault.Received(fault.New(fault.Conflict, "%s", message)).Reason == fault.Taken
+}
 
 // checkEnforcement finds out whether every request to the target of a written policy passes it.
 func (c *Controller) checkEnforcement(ctx context.Context, out *outcome) error {

@@ -89,7 +89,7 @@ func (c *Controller) policiesChanged() {
 // that has failed keeps its routes closed until a version is written, also after a restart.
 func (o *object) unappliedSoFar() string {
 	old := meta.FindStatusCondition(o.status.Conditions, accepted)
-	if o.invalid != "" || old == nil || old.Status != metav1.ConditionFalse || isDisplaced(old.Message) {
+	if o.invalid != "" || old == nil || old.Status != metav1.ConditionFalse || o.wasDisplaced(old.Message) {
 		return o.invalid
 	}
 	if old.Reason == reasons[owned.Rejected] || old.Reason == reasons[owned.NotOurs] {

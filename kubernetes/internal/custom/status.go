@@ -75,6 +75,9 @@ func (c *Controller) conditions(out *outcome) []gatewayapi.Condition {
 	if out.needsFallback && !out.fallsBack {
 		condition.Message += "; " + fallbackPending
 	}
+	if out.displacedBy != "" && out.invalid == "" && out.State == owned.NotOurs {
+		return []gatewayapi.Condition{condition, {Type: displaced, True: true, Reason: "TargetTaken", Message: out.Message}}
+	}
 	return []gatewayapi.Condition{condition}
 }
 
@@ -99,7 +102,7 @@ func (c *Controller) nextStatus(out *outcome) (next status, changed bool) {
 		next.Conditions = append(next.Conditions, now)
 	}
 	for _, other := range out.status.Conditions { // of other controllers
-		if meta.FindStatusCondition(next.Conditions, other.Type) == nil && other.Type != enforced {
+		if meta.FindStatusCondition(next.Conditions, other.Type) == nil && other.Type != enforced && other.Type != displaced {
 			next.Conditions = append(next.Conditions, other)
 		}
 	}
