@@ -10,6 +10,7 @@ interface ErrorBody {
   hint?: string;
   field?: string;
   revision?: string;
+  reason?: string;
 }
 
 /** An error response. `kind` is listed in docs/reference/errors.md, or is "unreachable". */
@@ -18,6 +19,7 @@ export class ApiError extends Error {
   readonly hint: string;
   readonly field: string;
   readonly revision: string;
+  readonly reason: string;
 
   constructor(body: ErrorBody) {
     super(body.message);
@@ -25,6 +27,7 @@ export class ApiError extends Error {
     this.hint = body.hint ?? "";
     this.field = body.field ?? "";
     this.revision = body.revision ?? "";
+    this.reason = body.reason ?? "";
   }
 
   static from(error: unknown): ApiError {

@@ -39,8 +39,8 @@ export function fold(events: TimelineEvent[]): TimelineEvent[][] {
   return runs.flatMap((run, i) => (run.length < shortestRun ? [[events[i]]] : run[0] === events[i] ? [run] : []));
 }
 
-/** The errors for a period that is too wide. One that lies entirely outside of what is kept remains an error. */
-const beyond: Record<End, string> = { since: "before the retention period", until: "in the future" };
+/** The reason codes for a period that is too wide. One that lies entirely outside of what is kept remains an error. */
+const beyond: Record<End, string> = { since: "before-retention", until: "in-future" };
 
 async function read({ name, pages: least = 1, ...params }: Search): Promise<Timeline> {
   const get = () => api.get<GetTimelineResponse>(`/timeline/${encodeURIComponent(name)}`, { ...params, limit: 1000 });
@@ -48,8 +48,8 @@ async function read({ name, pages: least = 1, ...params }: Search): Promise<Time
   const clamped: End[] = [];
   const first = (): Promise<GetTimelineResponse> =>
     get().catch((error: unknown) => {
-      const { field, message } = ApiError.from(error);
-      if ((field !== "since" && field !== "until") || !params[field] || !message.includes(beyond[field])) throw error;
+      const { field, reason } = ApiError.from(error);
+      if ((field !== "since" && field !== "until") || !params[field] || reason !== beyond[field]) throw error;
       params[field] = "";
       clamped.push(field);
       return first();
