@@ -12,7 +12,7 @@ import (
 func TestImports_NoServerPackage(t *testing.T) {
 	allowed := []string{
 		"api/gen/supercluster/v1", "api/status", "client", "client/flags", "internal/base/atomicfile", "internal/protocol/batch",
-		"federation/failover", "internal/base/fault", "internal/security/redact", "internal/base/retry",
+		"federation/failover", "internal/base/fault", "internal/security/redact", "internal/base/retry", "internal/base/textfile",
 	}
 	packages := strings.Fields(string(must(exec.Command("go", "list", "-deps", ".").Output())(t)))
 	if !slices.Contains(packages, "supercluster/client/flags") {
