@@ -44,8 +44,10 @@ func TestSecretRegions_Relay(t *testing.T) {
 		return all
 	}
 	before := revisions()
+	dc1.run("secret rekey --master")
+	dc3.run("!secret rekey --master", "dc1 (does not respond)") // a relay cannot confirm the new key for the home
+	dc3.run("secret rekey --master --force")
 	for _, s := range []secretSite{dc1, dc3} {
-		s.run("secret rekey --master")
 		s.run("secret rekey")
 	}
 	dc1.restart(func() {
