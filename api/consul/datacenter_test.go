@@ -314,7 +314,7 @@ func TestDatacenter_Failures(t *testing.T) {
 
 	for text, err := range map[string]error{
 		"unreachable":       fault.New(fault.Unavailable, "unreachable"),
-		"it runs a release": fault.New(fault.Unsupported, "there is no method x"),
+		"it runs a release": fault.New(fault.Unsupported, "there is no method x").WithReason(fault.UnknownMethod, nil),
 		"it did not":        fault.New(fault.OutcomeUnknown, "timeout"),
 	} {
 		d.intercept(func(*federation.ForwardedCall) error { return err })
