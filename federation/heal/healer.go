@@ -3,6 +3,8 @@ package heal
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +30,9 @@ const (
 	lastWait  = time.Second
 )
 
+// firstMemberWait bounds awaitsFirstMember.
+const firstMemberWait = 20 * time.Second
+
 // Healer restores the settings and records that this region has lost and that its peers still have.
 type Healer struct {
 	// SignsPeers makes the region publish a signed list of its peers, with the result of OwnPart. Listed returns the list by
@@ -52,7 +57,7 @@ type Healer struct {
 	unkept  *pb.Healing
 	unsaved *pb.StoredRecovery
 
-	// Only Heal uses these.
+	// working guards these.
 	fencedAt  int64 // identifies the healing that began and wait belong to
 	began     time.Time
 	next      time.Time
@@ -167,10 +172,19 @@ func (f *Healer) Unfence(ctx context.Context, w record.Writer) (uint64, error) {
 		return 0, err
 	case h == nil:
 		return f.fence.Unfence(ctx, w)
-	case h.Status == nil:
+	case h.Status == nil, h.awaitsFirstMember():
 		return 0, stillRecovering()
 	}
 	return h.finish(ctx, record.Mint{Operator: true, Writer: w})
+}
+
+// awaitsFirstMember reports whether a group has only just begun to heal, and has not heard from any region. It runs in one of
+// them, whose copies must not be given up because the link takes a moment to open.
+func (h *healing) awaitsFirstMember() bool {
+	if h.f.here.Identity.Group == nil || slices.Contains(slices.Collect(maps.Values(h.Asked)), true) {
+		return false
+	}
+	return h.f.fencedAt != h.row.FencedAt || time.Since(h.f.began) < firstMemberWait
 }
 
 func stillRecovering() error {
