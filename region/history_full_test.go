@@ -5,6 +5,7 @@ package region
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"supercluster/region/record"
@@ -73,7 +74,15 @@ func TestOldImage_SnapshotKeepsTheLastCopy(t *testing.T) {
 		}
 	}
 	c.start("n3", false)
-	c.ends("n3", "which this node has committed", "contains writes that the other nodes have lost")
+	// If n3 has the latest term, it can win the election. The others then have the entries that the leader lacks.
+	var stopped []string
+	wait.For(t, historyPatience, "one side to stop", func() bool {
+		stopped = slices.DeleteFunc([]string{"n1", "n2", "n3"}, func(name string) bool { return len(c.nodes[name].done) == 0 })
+		return slices.Contains(stopped, "n3") || len(stopped) == 2
+	})
+	for _, name := range stopped {
+		c.ends(name, "which this node has committed", "contains writes that the other nodes have lost")
+	}
 	c.down()
 	n3 := c.start("n3", false)
 	wait.For(t, historyPatience, "n3 still has its write", func() bool {

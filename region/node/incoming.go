@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/lni/dragonboat/v4"
@@ -83,8 +84,13 @@ func (in *incoming) checkEntries(log dragonboat.ReadonlyLogReader, m *pb.Message
 	if n := min(uint64(len(m.Entries)), committed-m.LogIndex); n > 0 {
 		index, theirs = m.Entries[n-1].Index, m.Entries[n-1].Term
 	}
-	if own, err := log.Term(index); err != nil || own == 0 || own == theirs {
-		return nil // an entry that was compacted cannot be compared
+	own, err := log.Term(index)
+	if err != nil || own == 0 { // the entry was compacted, so only the marks of its term remain
+		if theirs == 0 || !slices.ContainsFunc(in.terms.update(log, committed), mark{index, theirs}.contradicts) {
+			return nil
+		}
+	} else if own == theirs {
+		return nil
 	}
 	return in.leaderLacks(index)
 }

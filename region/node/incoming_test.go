@@ -48,6 +48,7 @@ func TestIncoming(t *testing.T) {
 		{"an entry that is not committed is replaced", replicate(4, 3, 3, 4), ""},
 		{"a former leader", replicate(2, 3, 2), ""},
 		{"a compacted entry", replicate(4, 1), ""},
+		{"a compacted entry with a later term than its successors", replicate(4, 0, 4), "the leader is missing entry 1"},
 		{"a leader without a committed entry", replicate(4, 3, 4, 4), "the leader is missing entry 4"},
 	} {
 		var failed error
