@@ -45,7 +45,12 @@ func routePutCommand(a *cli.App) *cobra.Command {
 		if err := resource.CheckFields(ctx, c, &route); err != nil {
 			return err
 		}
-		change := func(stored proto.Message) error { return patch.Apply(stored, &route) }
+		change := func(stored proto.Message) error {
+			if patch.Changed("service") { // it names the whole destination, as when a canary is promoted
+				stored.(*pb.Route).Backends = nil
+			}
+			return patch.Apply(stored, &route)
+		}
 		put, err := resource.Edit{Kind: record.KindRoute, Given: &route, Change: change, Expect: *expect, Message: *message}.Write(ctx, c)
 		if err != nil {
 			return patch.Explain(err)
