@@ -297,7 +297,7 @@ func TestRestore_ForgottenRevocationsNeedAReview(t *testing.T) {
 	dc1.lists(wide, "config", tokenDenied)
 	dc1.lists(revoked, "config", "may have forgotten")
 	dc1.run("token revoke revoked")
-	dc1.prints("config put healed 1", "healed: version")
+	dc1.prints("config put healed 1", "healed: revision")
 }
 
 func TestIsolated_VaultAndPlacementsWarn(t *testing.T) {
