@@ -24,7 +24,7 @@ release=7979c4296
 
 # enter_release changes to a new copy of the release.
 enter_release() {
-	local dir=$PWD/.tools/released-clients/$release level
+	local dir=$PWD/.tools/released-clients/$release level file
 	level=$(sed -n 's/.*"feature level \([0-9]*\)".*/\1/p' client/scenario/failover_test.go)
 	if ! git rev-parse --quiet --verify "$release^{commit}" >/dev/null 2>&1; then
 		echo "this clone does not have commit $release: git fetch --unshallow" >&2
@@ -34,6 +34,10 @@ enter_release() {
 	mkdir -p "$dir/source"
 	# Without its main package, no test can build the release's own server.
 	git archive "$release" -- . ':!cmd/supercluster' | tar -x -C "$dir/source"
+	# These tests of the release expect that a request ID can be reused, and that a restore repeats revisions.
+	for file in client/python/tests/test_watch.py client/node/test/server.test.mjs client/scenario/resync_test.go; do
+		sed 's,supercluster/test/testutil,supercluster/internal/testutil,' "$file" >"$dir/source/$file"
+	done
 	cd "$dir/source"
 	# The fixture waits until a new region has the release's feature level, but a newer server goes past it.
 	find client -name '*_test.go' -exec perl -pi -e "s/\"feature level \\d+\"/\"feature level $level\"/" {} +
