@@ -120,7 +120,7 @@ func parseAddr(text string) netip.Addr {
 	return addr.Unmap().WithZone("")
 }
 
-// newRequestID returns a random UUID. It is no secret, so it does not use the slower generator of uuid.NewV4.
+// newRequestID returns a random UUID. The ID is public, so it does not need the slower generator of uuid.NewV4.
 func newRequestID() string {
 	var random uuid.UUID
 	binary.BigEndian.PutUint64(random[:], rand.Uint64()&^0xf000|0x4000)
