@@ -15,6 +15,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
+	"supercluster/upgrade/floor"
 )
 
 // TB is the part of testing.TB that *rapid.T also has.
@@ -29,7 +30,7 @@ type Config struct {
 	// Name and ID identify the region. They default to dc1 and {1}.
 	Name string
 	ID   [16]byte
-	// Level is the initial feature level. An operation that needs a higher level raises it.
+	// Level is the initial feature level, by default floor.Level. An operation that needs a higher level raises it.
 	Level uint32
 	// Now is the clock for log entries. It defaults to time.Now.
 	Now func() time.Time
@@ -77,9 +78,7 @@ func NewWith(t TB, cfg Config) *Region {
 	if !cfg.Blank {
 		r.Do(record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: cfg.ID, Name: cfg.Name}})
 	}
-	if cfg.Level > 0 {
-		r.Do(record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: cfg.Level}})
-	}
+	r.Do(record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: cmp.Or(cfg.Level, floor.Level)}})
 	return r
 }
 
