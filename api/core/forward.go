@@ -259,9 +259,6 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	}
 	v, ns := f.cfg.Views.View(), registry.NamespaceOf(*p.tenant, *p.namespace)
 	tenant, _, _ := v.NamespaceIDs(ns.Tenant, ns.Namespace)
-	if err := checkPageToken(msg); err != nil {
-		return nil, err
-	}
 	request := proto.Clone(msg)
 	if there, _ := placedOf(request); there.write != nil {
 		f.exactlyOnce(there.write, home)
@@ -270,7 +267,6 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 			return nil, err
 		}
 	}
-	guarded := guardRoutes(request)
 	body, err := proto.Marshal(request)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot encode the request")
@@ -284,7 +280,7 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 		err = fault.Wrap(fault.Unavailable, err, "region %q did not respond", home.Name).
 			WithHint("use consistency level local to read this region's copy and its age")
 	}
-	err = explainOlder(err, home, call, guarded)
+	err = explainUnknownMethod(err, home)
 	f.metrics.count(ctx, home.Name, p.write != nil, err, time.Since(began))
 	if err != nil {
 		return nil, err
@@ -295,9 +291,6 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	}
 	if h, ok := resp.(interface{ GetHeader() *pb.WriteHeader }); ok && h.GetHeader() != nil {
 		h.GetHeader().Forwarded = true
-	}
-	if call.Scope != nil {
-		hideOtherTenants(resp)
 	}
 	called(resp, ns.Tenant)
 	return resp, nil

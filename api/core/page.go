@@ -2,9 +2,7 @@ package core
 
 import (
 	"encoding/base64"
-	"strings"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 )
 
@@ -25,24 +23,4 @@ func SkipPrefix(token, prefix string) string {
 func pageOutsideList() error {
 	return fault.Field("page_token", "the token does not belong to this list").
 		WithHint("repeat the same request with next_page_token from the previous response")
-}
-
-// checkPageToken checks the page token of a list that is about to be forwarded. Release 0.2.0 does
-// not check it, and would return records before the prefix.
-func checkPageToken(request any) error {
-	var token, prefix string
-	switch r := request.(type) {
-	case *pb.ListConfigsRequest:
-		token, prefix = r.GetPageToken(), r.GetPrefix()
-	case *pb.ListResourcesRequest:
-		token, prefix = r.GetPageToken(), r.GetPrefix()
-	}
-	if token == "" {
-		return nil
-	}
-	raw, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || len(raw) < PageTokenHeader || !strings.HasPrefix(string(raw[PageTokenHeader:]), prefix) {
-		return pageOutsideList()
-	}
-	return nil
 }

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"regexp"
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -145,16 +144,4 @@ func (p *placed) roleFor(who *access.Principal, request any) access.Role {
 		return access.RoleReader
 	}
 	return withoutOutput
-}
-
-// olderGatewayWarning matches the one warning of 0.2.0 that can name another tenant.
-var olderGatewayWarning = regexp.MustCompile(`^gateway "[^"]*" of tenant "[^"]*" does not serve it for `)
-
-// hideOtherTenants removes from a response what a home that ignores scopes reveals about other tenants.
-func hideOtherTenants(resp any) {
-	if m, ok := resp.(interface{ GetWarnings() []string }); ok {
-		for i, warning := range m.GetWarnings() {
-			m.GetWarnings()[i] = olderGatewayWarning.ReplaceAllString(warning, "a shared gateway does not serve it for ")
-		}
-	}
 }

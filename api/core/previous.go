@@ -8,12 +8,22 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
 
-// This file rejects the requests whose results the CLI of release 0.5.0 would misreport. Other clients are not affected.
+// explainUnknownMethod replaces the error of a home that does not have a forwarded method yet.
+func explainUnknownMethod(err error, home federation.Home) error {
+	if fault.ReasonOf(err) != fault.UnknownMethod {
+		return err
+	}
+	return fault.Wrap(fault.Unsupported, err, "region %q runs a version that does not support this call", home.Name).
+		WithHint("upgrade that region")
+}
+
+// The rest of this file rejects the requests whose results the CLI of release 0.5.0 would misreport. Other clients are not affected.
 
 const upgradeCLI = "upgrade the supercluster CLI on this machine to the version of the servers"
 

@@ -4,21 +4,16 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/certstatus"
-	"supercluster/registry/compat"
 	"supercluster/registry/flagspec"
 	"supercluster/registry/intention"
 	"supercluster/registry/plan"
-	"supercluster/registry/policy"
 	"supercluster/registry/rbac"
 	"supercluster/xds/addressing"
 	"supercluster/xds/ir"
@@ -37,7 +32,7 @@ func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Res
 	return slices.Concat(ownWarnings(ctx, v, answer), intention.InboundWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
 		ir.GapWarnings(v, registry.ResourceRecord(answer)), ir.BackendWarnings(v, registry.ResourceRecord(answer)), api.regionWarnings(v, answer),
 		api.missingKey(answer.GetGateway()), ir.DestinationWarnings(v, answer.GetAccess()),
-		api.olderPeerWarnings(v, answer), ir.Bounded(plan.FailoverWarnings(v, answer.GetFailover())))
+		ir.Bounded(plan.FailoverWarnings(v, answer.GetFailover())))
 }
 
 // routeWarnings is warningsOf for a route whose overlaps are known.
@@ -50,7 +45,7 @@ func (api *API) routeWarnings(ctx context.Context, v *registry.View, m *pb.Route
 		fault.Warnings(notServed, registry.RouteNotOrdered(v, m), ir.ScopeWarnings(v, m)),
 		overlaps.Unguarded(v, m),
 		fault.Warnings(overlaps.LoginWarnings(v, m), ir.GapWarnings(v, m), ir.BackendWarnings(v, m)),
-		fault.Warnings(api.regionWarnings(v, written), api.olderPeerWarnings(v, written)))
+		fault.Warnings(api.regionWarnings(v, written)))
 }
 
 // leftBehind names the policies whose target has been deleted.
@@ -159,96 +154,6 @@ func bindingWarnings(v *registry.View, b *pb.Binding) (all []string) {
 		}
 	}
 	return append(all, v.Policy().SubjectWarnings(b)...)
-}
-
-// belowLevel7 says what a region on release 0.3.0 does with each part of a record that it does not honour.
-func belowLevel7(r *pb.Resource) (all []string) {
-	note := func(applies bool, effect string) {
-		if applies && !slices.Contains(all, effect) {
-			all = append(all, effect)
-		}
-	}
-	written, _ := registry.ResourceRecord(r).(proto.Message)
-	note(compat.HasOutbound(written), "has no transparent proxies, so it does not restrict outbound connections")
-	note(r.GetFailover() != nil, "ignores failover policies, so it enforces no residency and reports no load")
-	switch m := written.(type) {
-	case *pb.Service:
-		note(m.GetPrivateConnections(), "ignores private_connections, so a client can get a connection on which another has logged in")
-	case *pb.Route:
-		if compat.IsLevel7Route(m) {
-			return []string{"does not serve this route"}
-		}
-		note(m.GetRewrite().GetAppendQuery() || m.GetRedirect().GetAppendQuery(), "ignores append_query, so a client's parameter can override the route's")
-		note(len(m.GetMirrors()) > 0, "ignores `mirrors`")
-	case *pb.Gateway:
-		note(m.GetExplicitRoutes(), "does not open the HTTP listeners of a gateway with explicit_routes")
-		note(m.GetBackendCertificate() != "", "ignores backend_certificate")
-		note(len(registry.GuestCertificates(m)) > 0, "cannot use the certificates of other namespaces")
-		for _, l := range m.GetListeners() {
-			note(policy.HasLevel7Forwards(l), "does not open listeners with `backends` or `passthrough`")
-			note(len(l.GetSeparateHosts()) > 0, "does not open listeners with separate_hosts")
-			note(l.GetClients().GetAcceptInvalid(), "ignores accept_invalid")
-			note(l.GetKeepSlashes(), "ignores keep_slashes")
-			note(l.GetMaxConnections() > 0, "ignores max_connections")
-		}
-	case *pb.Access:
-		note(policy.IsSubrequest(m.GetExternal()), "allows no client under a policy with external.send_all")
-	case *pb.Consumer:
-		note(compat.HasLevel7Forwarding(m), "rejects passwords with an apr1 hash")
-	case *pb.Limit:
-		note(m.GetConnections().GetQueue() > 0, "ignores connections.queue")
-		note(slices.ContainsFunc(m.GetRates(), func(r *pb.Rate) bool { return r.GetDelay() != nil }), "ignores the `delay` of rates")
-	case *pb.Resilience:
-		note(m.GetOutliers().GetIgnoreResponses(), "ignores outliers.ignore_responses")
-		note(m.GetBounds().GetPerInstance() > 0, "ignores bounds.per_instance")
-		note(m.GetBounds().GetQueueTimeout() != nil, "ignores bounds.queue_timeout")
-	case *pb.Transform:
-		note(m.GetForwardBody() != 0, "ignores forward_body")
-		note(m.GetCors().GetAnyOriginCredentials(), "ignores any_origin_credentials, so it allows no credentials with the origin `*`")
-		note(len(policy.OriginalHeaders(m)) > 0, "omits headers that use original_header or original_cookie")
-	}
-	note(len(all) == 0 && compat.HasLevel7Forwarding(written), "ignores the fields that require feature level 7")
-	return all
-}
-
-// olderPeerWarnings names the peers that serve the namespace of a record and may not honour the record.
-// Only the leader has links, which state the levels of the peers.
-func (api *API) olderPeerWarnings(v *registry.View, r *pb.Resource) (all []string) {
-	effect := strings.Join(belowLevel7(r), "; it also ")
-	written, _ := registry.ResourceRecord(r).(proto.Message)
-	ignored := strings.Join(compat.Level8Fields(written), " and ")
-	if effect+ignored == "" || api.cfg.Federation == nil {
-		return nil
-	}
-	ref, err := registry.ResourceRef(r)
-	if err != nil {
-		return nil
-	}
-	x := api.exportsOf(v, ref.Tenant)
-	if !x.federates(ref.Namespace) {
-		return x.said(nil)
-	}
-	levels := map[string]uint32{}
-	for _, l := range x.fed.Links().GetLinks() {
-		levels[l.GetRegion()] = l.GetFeatureLevel()
-	}
-	for _, region := range x.peersFederating(ref.Namespace) {
-		warn := func(needed uint32, release, effect string) {
-			if levels[region] == 0 {
-				const text = "this node does not know the release of region %q: up to release %s, a region %s"
-				all = append(all, fmt.Sprintf(text, region, release, effect))
-			} else if levels[region] < needed {
-				all = append(all, fmt.Sprintf("region %q runs release %s or earlier and %s: upgrade that region", region, release, effect))
-			}
-		}
-		if effect != "" {
-			warn(record.LevelRecovery, "0.3.0", effect)
-		}
-		if ignored != "" {
-			warn(record.LevelSurvival, "0.4.0", "ignores "+ignored)
-		}
-	}
-	return x.said(all)
 }
 
 // hasLocalBackends reports whether a service was created for a route in a federated namespace.

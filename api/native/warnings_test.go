@@ -1,7 +1,6 @@
 package native
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,33 +17,6 @@ func parsedResource(t *testing.T, text string) *pb.Resource {
 		t.Fatal(err)
 	}
 	return r
-}
-
-func TestBelowLevel7_NamesTheFieldsThatAreSet(t *testing.T) {
-	for text, want := range map[string][]string{
-		`route {service: "web"}`:                                                nil,
-		`route {order: "1" mirrors {}}`:                                         {"does not serve"},
-		`route {mirrors {}}`:                                                    {"mirrors"},
-		`route {mirrors {} rewrite {append_query: true}}`:                       {"append_query", "mirrors"},
-		`gateway {listeners {certificates {certificate: "own"}}}`:               nil,
-		`gateway {listeners {certificates {certificate: "shop/site"}}}`:         {"other namespaces"},
-		`gateway {explicit_routes: true backend_certificate: "c"}`:              {"explicit_routes", "backend_certificate"},
-		`gateway {listeners {separate_hosts: "a"}}`:                             {"separate_hosts"},
-		`gateway {listeners {forward {passthrough: true}}}`:                     {"passthrough"},
-		`gateway {listeners {clients {accept_invalid: true}}}`:                  {"accept_invalid"},
-		`gateway {listeners {keep_slashes: true}}`:                              {"keep_slashes"},
-		`gateway {listeners {max_connections:1} listeners {max_connections:2}}`: {"max_connections"},
-		`limit {connections {queue: 1} rates {delay {seconds: 1}}}`:             {"connections.queue", "delay"},
-		`resilience {bounds {per_instance: 1 queue_timeout {seconds: 1}}}`:      {"per_instance", "queue_timeout"},
-		`resilience {outliers {ignore_responses: true}}`:                        {"ignore_responses"},
-		`transform {cors {any_origin_credentials: true}}`:                       {"any_origin_credentials"},
-		`service {private_connections: true}`:                                   {"private_connections"},
-		`failover {}`:                                                           {"failover policies"},
-	} {
-		if got := belowLevel7(parsedResource(t, text)); !slices.EqualFunc(got, want, strings.Contains) {
-			t.Errorf("%s: got %q, want %q", text, got, want)
-		}
-	}
 }
 
 func TestRouteWarnings_ConnectionTLS(t *testing.T) {

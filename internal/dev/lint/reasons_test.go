@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/types"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -14,13 +13,10 @@ var textSearch = regexp.MustCompile(
 	`^(strings\.(Contains|HasPrefix|HasSuffix|Index)|\w+(\(\))?\.(MatchString|FindStringSubmatch))\(` +
 		`([ef]\.(Message|Hint|Text\(\)|Error\(\))|status\.Public\(\w+\)\.Message)[,)]`)
 
-// searchesOlderTexts lists the files that recognize errors which only releases before 0.5.0 send.
-var searchesOlderTexts = []string{"api/core/forward_older.go"}
-
 func TestErrors_AreNotToldApartByText(t *testing.T) {
 	tr, _ := loadAll(t)
 	for _, f := range tr.files {
-		if f.test || strings.HasPrefix(f.path, "test/") || slices.Contains(searchesOlderTexts, f.path) {
+		if f.test || strings.HasPrefix(f.path, "test/") {
 			continue
 		}
 		for n := range ast.Preorder(f.ast) {

@@ -90,9 +90,6 @@ func (r *applyRun) apply(ctx context.Context, entries []docfile.Entry) error {
 	if err := checkPlaces(ctx, r.a, r.c, all); err != nil {
 		return err
 	}
-	if err := r.checkFields(ctx, all); err != nil {
-		return err
-	}
 	if err := r.checkOmissions(ctx, all); err != nil {
 		return err
 	}

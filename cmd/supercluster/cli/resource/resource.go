@@ -189,9 +189,6 @@ also contain the kind and name if they match the arguments. Use ` + "`apply`" + 
 				}
 			}
 			kind, m, _, _ := Unwrap(in)
-			if err := CheckFields(ctx, c, m); err != nil {
-				return err
-			}
 			if err := checkPutOmission(ctx, c, kind, m); err != nil {
 				return err
 			}

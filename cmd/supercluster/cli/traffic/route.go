@@ -42,9 +42,6 @@ func routePutCommand(a *cli.App) *cobra.Command {
 	})
 	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
 		route.Tenant, route.Namespace, route.Name = c.Tenant, c.Namespace, args[0]
-		if err := resource.CheckFields(ctx, c, &route); err != nil {
-			return err
-		}
 		change := func(stored proto.Message) error {
 			if patch.Changed("service") { // it names the whole destination, as when a canary is promoted
 				stored.(*pb.Route).Backends = nil
