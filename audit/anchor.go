@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"time"
 
-	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 )
@@ -92,7 +91,7 @@ func (l *Log) anchor(ctx context.Context, timeout time.Duration) {
 	switch {
 	case err == nil:
 		l.counts.anchored.Store(h.Last)
-	case fault.Is(err, fault.Unsupported), h.Closed: // an upgrade is in progress, or the region is stopping
+	case h.Closed: // the region is stopping
 		l.cfg.Log.Debug("cannot store the head of the audit log in the region", "error", err)
 	default:
 		l.cfg.Log.Warn("cannot store the head of the audit log in the region", "error", err)

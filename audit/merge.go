@@ -73,7 +73,7 @@ func ask[T any, M interface {
 // missing describes a node that did not return its log.
 func missing(node string, err error) *pb.AuditWarning {
 	if fault.Is(err, fault.Unsupported) {
-		return &pb.AuditWarning{Node: node, Message: "has no audit log: it runs an earlier version, or audit.enabled is false"}
+		return &pb.AuditWarning{Node: node, Message: "has no audit log: audit.enabled is false"}
 	}
 	text := fault.KindOf(err).String()
 	if e, ok := fault.As(err); ok {

@@ -40,8 +40,7 @@ type ForwardedCall struct {
 	Timeout time.Duration // how much longer the client waits; 0 if unknown
 	// Groups are the single sign-on groups of the caller in the origin.
 	Groups []string
-	// Scope, if set, replaces Role and limits the call to the linked tenant or to one of its
-	// namespaces. Releases up to 0.2.0 ignore it.
+	// Scope, if set, replaces Role and limits the call to the linked tenant or to one of its namespaces.
 	Scope *pb.ForwardedScope
 	// Removal is set by the receiving region for a request to remove a peer, which concerns no tenant.
 	Removal *removal.Grant

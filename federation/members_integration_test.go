@@ -88,14 +88,11 @@ func TestMembers_BadInput(t *testing.T) {
 		b.cannotJoin(edited, fault.Denied, "other tenants")
 		edited.Secret[0]++
 		b.cannotJoin(edited, fault.Denied, "not issued")
-
-		old := w.region("old")
-		old.setLevel(record.LevelHardened)
-		old.cannotJoin(inv, fault.Unsupported, "feature level 7")
-		edited.Secret, edited.Share = inv.GetSecret(), nil // as a server of release 0.3.0 sees it
-		if err := old.joins(edited); !fault.Is(err, fault.Unsupported) {
-			t.Errorf("release 0.3.0: %v", err)
+		edited.Secret, edited.Share = inv.GetSecret(), nil
+		if err := b.joins(edited); !fault.Is(err, fault.Invalid) {
+			t.Errorf("an invitation without its tenants: %v", err)
 		}
+
 		b.put(config("mine"), "1")
 		b.cannotJoin(inv, fault.Conflict, `config "mine"`)
 		b.delete(config("mine"))

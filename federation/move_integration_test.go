@@ -97,13 +97,6 @@ func TestMoveHome_BadInputChangesNothing(t *testing.T) {
 			channels[1].Audience, channels[1].Generation = [][16]byte{b.id}, 0
 			a.do(record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: channels[1]}})
 		},
-		"must be upgraded": func(w *world, a, b, c *site, o *adoption.MoveOrder) {
-			old := w.region("delta")
-			w.mesh(a, b, c, old)
-			old.federate(a)
-			w.converge(time.Minute)
-			o.To = old.id
-		},
 	} {
 		t.Run(want, func(t *testing.T) {
 			withMembers(t, func(w *world, a, b, c *site) {

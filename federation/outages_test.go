@@ -78,7 +78,7 @@ func TestRemoval_GrantAndOutcomes(t *testing.T) {
 		wantGrant([16]byte{99}, false)
 
 		a.succeeds(a.fed().Admin().RemovePeer(t.Context(), "gamma", byAda()))
-		wantOutcome(removal.Unsupported) // without an API, beta responds like an older release
+		wantOutcome(removal.Unsupported) // beta has no API
 		w.cut(a, b)
 		wantOutcome(removal.Unreachable)
 		w.heal(a, b)

@@ -240,20 +240,6 @@ func TestRejoin_OnlyIfWanted(t *testing.T) {
 	}
 }
 
-// A peer below the feature level does not announce that it returns the list, like one on release 0.4.0.
-func TestRejoin_DoesNotWaitForAnOlderPeer(t *testing.T) {
-	withHost(t, func(_ *testing.T, w *world, a, b, c *site) {
-		older := w.region("delta")
-		w.mesh(a, older)
-		time.Sleep(10 * time.Second) // virtual
-		a.isListedBy(3, b, c)
-		a.startsEmpty()
-		w.heal(a, b)
-		w.heal(a, c)
-		w.until(15*time.Second, "the peers", func() bool { return a.fed().peers.Find(older.id) != nil })
-	})
-}
-
 func TestRejoin_AfterTheProbation(t *testing.T) {
 	withHost(t, func(_ *testing.T, w *world, a, b, _ *site) {
 		a.startsEmpty()

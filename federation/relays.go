@@ -64,17 +64,14 @@ func (r *relays) deliver(ctx context.Context, home [16]byte, call []byte) ([]byt
 	return a.Body, a.Err
 }
 
-// removalPrefix marks a relayed rpc.Remove. No forwarded call starts with it, so release 0.4.0 rejects it as malformed.
+// removalPrefix marks a relayed rpc.Remove. No forwarded call starts with it.
 const removalPrefix = "\x00remove\x00"
 
 // remove sends rpc.Remove from the leader.
 func (r *relays) remove(ctx context.Context, peer [16]byte, payload []byte) ([]byte, error) {
 	if !r.f.uplinks.Responds(peer) {
-		switch a, err := r.Call(ctx, peer, append([]byte(removalPrefix), payload...)); {
-		case err != nil: // a removal can be repeated
-		case fault.Is(a.Err, fault.Invalid):
-			return nil, fault.Wrap(fault.Unsupported, a.Err, "the peer does not accept relayed removals")
-		default:
+		a, err := r.Call(ctx, peer, append([]byte(removalPrefix), payload...))
+		if err == nil { // otherwise try the link, because a removal can be repeated
 			return a.Body, a.Err
 		}
 	}

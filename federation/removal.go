@@ -33,7 +33,7 @@ func (f *Federation) keeps(p *peering.Peer, region [16]byte) bool {
 			return !theirs.GetRemoved()
 		}
 	}
-	// Releases up to 0.3.0 list no peers, and two members may have been introduced since the document.
+	// A document without a setup lists no peers, and two members may have been introduced since the document.
 	return p.ID != region && (p.Doc.GetSetup() == nil || slices.ContainsFunc(f.peers.SharedTenants(), func(t *pb.SharedTenant) bool {
 		return t.GetMembers()[idText(p.ID)] != "" && t.GetMembers()[idText(region)] != "" && !listsMember(p.Doc, region)
 	}))
@@ -143,7 +143,6 @@ func (f *Federation) askToRemove(ctx context.Context, p *peering.Peer, region [1
 		out.State, out.Reason = removal.Absent, ""
 	case kind == fault.Unsupported:
 		out.State = removal.Unsupported
-		out.Reason = fmt.Sprintf("it runs release 0.4.0 or earlier; run `supercluster region peer remove %s` there", f.peers.Name(region))
 	}
 	return out
 }

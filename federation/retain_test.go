@@ -25,9 +25,6 @@ func withDenials(t *testing.T, fn func(w *world, a, b, c *site)) {
 		w := newWorld(t, 40*time.Millisecond)
 		defer w.close()
 		a, b, c := w.three()
-		for _, s := range []*site{a, b, c} {
-			s.do(record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.LevelRecovery}})
-		}
 		a.do(writing(putOf(denial("kept"), "deny"), putOf(denial("old"), "deny"), putOf(config("app"), "1")))
 		w.converge(time.Minute)
 		fn(w, a, b, c)

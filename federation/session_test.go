@@ -65,9 +65,6 @@ func withSessions(t *testing.T, fn func(w *world, a, b, c *site)) {
 		w := newWorld(t, 40*time.Millisecond)
 		defer w.close()
 		a, b, c := w.three()
-		for _, s := range w.regions {
-			s.do(record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.LevelRecovery}})
-		}
 		a.put(config("app"), "old")
 		w.converge(time.Minute)
 		fn(w, a, b, c)

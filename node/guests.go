@@ -7,7 +7,6 @@ import (
 	"supercluster/federation"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/tasks/leading"
-	"supercluster/region/record"
 	"supercluster/registry"
 )
 
@@ -20,7 +19,7 @@ func newProxyDependencies(e env, peers *federation.Federation) feature {
 	publish := func(ctx context.Context) {
 		for failing := false; lifecycle.Sleep(ctx, interval); {
 			v := e.live.View()
-			if e.featureLevel() < record.LevelSurvival || !hasPeers(v) {
+			if !hasPeers(v) {
 				continue
 			}
 			err := peers.PublishSelfContained(ctx, v)

@@ -21,7 +21,7 @@ func newMeshCA(e env, ring *keyring.Ring, later *late) (*meshca.Authority, featu
 		Region: e.region, Views: e.live, Domain: ca.DefaultTrustDomain, LeafTTL: e.config.Mesh.LeafTTL,
 		RegionKey: ring.RegionKey, Keyless: func(ctx context.Context) error { return keyless(ctx, ring) },
 		Nodes: e.memberNames, Held: func() []meshca.Held { return heldRoots(later.xds) },
-		Level: e.featureLevel, Log: e.log("mesh CA"), Meter: e.meter("meshca"),
+		Log: e.log("mesh CA"), Meter: e.meter("meshca"),
 	}
 	if e.identity != nil {
 		cfg.RegionID, cfg.Domain = ca.RegionText(e.identity.RegionID), e.identity.TrustDomain

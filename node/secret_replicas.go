@@ -17,7 +17,7 @@ func newSharedAccess(e env, peers *federation.Federation, host *group.Host) (*sh
 	}
 	sender, err := sharedaccess.New(sharedaccess.Config{
 		Region: e.region, Views: e.live, Group: host, Log: e.log("shared access"), Meter: e.meter("rbac"),
-		Self: e.identity.RegionID, Level: e.featureLevel, Silence: peers.Silence, Operator: peers.TenantOperator,
+		Self: e.identity.RegionID, Silence: peers.Silence, Operator: peers.TenantOperator,
 	})
 	host.HandleAccess(sender)
 	return sender, feature{
@@ -38,7 +38,7 @@ func newSecretReplication(e env, keys encryption, peers *federation.Federation) 
 		FormerKeys: keys.ring.FormerRegionKeys, PublishFormer: peers.PublishFormerSecretsKeys,
 		Age: peers.Silence, AskOutdated: peers.AskCopyOutdated, Operator: peers.TenantOperator,
 		AskKey: peers.AskSecretsKey, Leader: e.region,
-		Level: e.featureLevel, Log: e.log("secret replication"), Meter: e.meter("replica"),
+		Log: e.log("secret replication"), Meter: e.meter("replica"),
 	})
 	return runner, feature{
 		parts: []lifecycle.Part{{Name: "secret replication", Run: runner.Run}},

@@ -33,7 +33,7 @@ func (k encryption) data(e env) transfer.Store {
 func newKeyRing(e env, later *late) (encryption, feature) {
 	ring := keyring.New(keyring.Config{
 		Region: e.region, Load: e.keys.load, Node: e.config.Node, Peers: ringPeers{e.region}, View: e.live.View,
-		Changed: func() { later.xds.ReloadCertificates() }, Level: e.featureLevel, Log: e.log("keyring"),
+		Changed: func() { later.xds.ReloadCertificates() }, Log: e.log("keyring"),
 	})
 	keys := encryption{ring, store.New(e.gated, e.live, ring), ring.Envelope()}
 	run := func(ctx context.Context) error {

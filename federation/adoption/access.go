@@ -125,9 +125,6 @@ func (a *Adopter) askAboutAccess(ctx context.Context, peer [16]byte, call *pb.Ac
 	if err == nil {
 		body, err = a.askWhileRetiring(ctx, peer, rpc.AccessHandover, body)
 	}
-	if fault.Is(err, fault.Unsupported) {
-		return to + " must be upgraded first", nil
-	}
 	return strings.ToValidUTF8(string(body), ""), cmp.Or(err, valid.Line("response", string(body), maxReason))
 }
 

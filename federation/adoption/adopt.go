@@ -36,7 +36,7 @@ type Config struct {
 	Peers *peering.Registry
 	// Age returns how old this region's copy of another one is.
 	Age func(region [16]byte) (time.Duration, bool)
-	// ChannelAge is Age for one channel. By default, all channels are current.
+	// ChannelAge is Age for one channel.
 	ChannelAge func(feed.ChannelID) time.Duration
 	// TenantOperator reports whether an operator of another region is one of a tenant of this region, too.
 	TenantOperator func(region [16]byte, principal string, tenant uint32) bool
@@ -92,9 +92,6 @@ type placementID struct {
 
 // New returns the Adopter of this region.
 func New(cfg Config) *Adopter {
-	if cfg.ChannelAge == nil {
-		cfg.ChannelAge = func(feed.ChannelID) time.Duration { return 0 }
-	}
 	return &Adopter{
 		cfg: cfg, swept: map[placementID]int64{}, since: map[move.Attempt]time.Time{}, started: time.Now(), handovers: handovers{last: map[[16]byte]handover{}},
 	}
@@ -199,13 +196,7 @@ func (a *Adopter) begin(r state.Reader, s *space, home uint32, o *Order, waited 
 			WithHint("run the same command in that region first; its tenant must be linked here, and `supercluster federation lag` must show its config and services")
 	case home != state.AliasSelf:
 		c.stored = announced.stored
-	case s.regions[from-1].Removed:
-		if level, err := state.AppliedLevel(r); err != nil {
-			return record.Op{}, err
-		} else if level < record.LevelRecovery {
-			return record.Op{}, fault.New(fault.Invalid, "the home region was removed as a peer, and adopting its records requires feature level %d", record.LevelRecovery).
-				WithHint("finish the upgrade of this region first; `supercluster upgrade check` shows what is left")
-		}
+	case s.regions[from-1].Removed: // it cannot be alive as a peer
 	case age < silence && !o.Force:
 		return record.Op{}, fault.New(fault.Conflict, "region %s is not lost: the last contact was %s ago", a.name(s, from), age.Round(time.Millisecond)).
 			WithHint("use --force to adopt anyway; writes that the region accepts before it learns of the adoption are set aside")

@@ -166,8 +166,6 @@ func (s *space) obstacle(asNewHome bool) (string, error) {
 	}
 	summary, err := state.Summarize(s.rows)
 	switch {
-	case s.level < record.LevelMoves:
-		return fmt.Sprintf("has feature level %d, and must be upgraded to level %d", s.level, record.LevelMoves), err
 	case row.Fence != record.FenceNone:
 		return "is fenced", err
 	case asNewHome && len(summary.Alarms) > 0:

@@ -23,7 +23,6 @@ type space struct {
 	*record.FederatedNamespace
 	rows    state.Reader
 	regions []record.Region
-	level   uint32
 	// placed has the placement records of all regions, and claims those that are adoptions.
 	placed map[placedBy]*claim
 	claims []claim
@@ -84,9 +83,6 @@ func readSpace(r state.Reader, in Space) (*space, error) {
 		return nil, err
 	}
 	s := &space{Space: in, FederatedNamespace: ns, rows: r, placed: map[placedBy]*claim{}, tracked: map[string]bool{}}
-	if s.level, err = state.AppliedLevel(r); err != nil {
-		return nil, err
-	}
 	if s.regions, err = state.Regions(r); err != nil {
 		return nil, err
 	}

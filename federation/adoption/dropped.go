@@ -61,11 +61,8 @@ func transactions(ops []record.TxnOp, w record.Writer) (all []record.Op) {
 // notAdopted returns puts for the records of the former home that the adopter may not have had.
 func (s *space) notAdopted(r state.Reader, p *record.Place) (puts []record.TxnOp, err error) {
 	adoption, from := &pb.StoredAdoption{}, s.Home(p.Prefix).Home
-	if level, err := state.AppliedLevel(r); err != nil || level < record.LevelRecovery {
-		return nil, err
-	}
 	if s.id(from) != p.From || proto.Unmarshal(p.Value, adoption) != nil {
-		return nil, err
+		return nil, nil
 	}
 	if step := stepFrom(adoption, p.From); step.GetKind() == pb.AdoptionStep_KIND_MOVE && step.GetTime() > s.current(p.Prefix).GetTime() {
 		return nil, nil

@@ -42,7 +42,7 @@ func (a *Adopter) checkHoldable(in Space) error {
 	return a.cfg.Here.Read(func(r state.Reader) error { return state.Holdable(r, in.Tenant, in.Namespace) })
 }
 
-// takesFromGroup reports whether a claim is for names that a group has not given up. Release 0.4.0 can make such a claim.
+// takesFromGroup reports whether a claim is for names that a group has not given up.
 func (a *Adopter) takesFromGroup(s *space, c *claim) bool {
 	home := s.Home(c.prefix).Home
 	if !a.cfg.Peers.IsGroup(s.id(home)) && (home != state.AliasSelf || a.cfg.Here.Identity.Group == nil) {

@@ -99,9 +99,6 @@ func (a *Adopter) Handover(region [16]byte) (h local.Handover, err error) {
 // awaitsRecords reports whether a peer has adopted names whose records this region has yet to import.
 func (a *Adopter) awaitsRecords(peer uint32) (awaited bool, err error) {
 	err = a.cfg.Here.Read(func(r state.Reader) error {
-		if level, err := state.AppliedLevel(r); err != nil || level < record.LevelMoves {
-			return err
-		}
 		return state.EachFederated(r, func(tenant, namespace uint32, _ *record.FederatedNamespace) error {
 			s, err := readSpace(r, Space{tenant, namespace})
 			awaited = awaited || err == nil && slices.ContainsFunc(s.claims, func(c claim) bool {

@@ -29,10 +29,6 @@ func (t *takeover) checkLost(ctx context.Context) error {
 	case quiet < noticeWithin:
 		return busy("region %s responds, and may be electing a leader", lost)
 	}
-	// Release 0.4.0 does not report its condition.
-	if leader, err := t.askLost(ctx, rpc.Leader); err == nil && len(leader) == 0 {
-		return nil
-	}
 	return fault.New(fault.Conflict, "region %s is not lost: region %s still hears it, and it has a leader", lost, t.self()).
 		WithHint("run `supercluster doctor` in that region; to take it over anyway, stop its servers first")
 }
@@ -40,7 +36,7 @@ func (t *takeover) checkLost(ctx context.Context) error {
 func (t *takeover) askCondition(ctx context.Context) (report *pb.ReachRow, responds bool) {
 	body, err := t.askLost(ctx, rpc.Reach)
 	if err != nil {
-		return nil, fault.Is(err, fault.Unsupported)
+		return nil, false
 	}
 	report = &pb.ReachRow{}
 	if proto.Unmarshal(body, report) != nil {

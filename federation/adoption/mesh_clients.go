@@ -73,9 +73,7 @@ func (a *Adopter) ownMeshClients(ctx context.Context) ([]*pb.RecordCount, error)
 			return err
 		}
 		body, err := a.askPeer(ctx, peers[i].ID, rpc.Leave, []byte{leaveGuests})
-		if fault.Is(err, fault.Invalid) { // release 0.4.0 has no guests
-			return nil
-		} else if err == nil && proto.Unmarshal(body, &guests[i]) != nil {
+		if err == nil && proto.Unmarshal(body, &guests[i]) != nil {
 			return fault.New(fault.Invalid, "the response of region %s is malformed", a.cfg.Peers.Name(peers[i].ID))
 		}
 		return err

@@ -23,7 +23,7 @@ const (
 
 // planMoves finds the next step of the moves and takeovers in a namespace.
 func (d *round) planMoves(s *space) error {
-	if len(s.tracked) == 0 || s.level < record.LevelMoves {
+	if len(s.tracked) == 0 {
 		return nil
 	}
 	for _, p := range s.Placements {
@@ -59,7 +59,7 @@ func (d *round) waited(a move.Attempt) time.Duration {
 // That must precede any change of the shorter prefix, which no longer applies to those names.
 func (d *round) split(s *space, by uint32, prefix string) error {
 	for _, c := range s.unknown {
-		if s.Home(c.prefix).Prefix != prefix || s.level < record.LevelMoves || c.by != by && (by != state.AliasSelf || !s.missedByTakeover(c)) {
+		if s.Home(c.prefix).Prefix != prefix || c.by != by && (by != state.AliasSelf || !s.missedByTakeover(c)) {
 			continue
 		}
 		key := record.Key{Kind: record.KindPlacement, Scope: record.ScopeRegion, Name: fmt.Sprintf("%x/%s/%s", s.FederatedNamespace.Tenant, s.FederatedNamespace.Namespace, c.prefix)}

@@ -165,7 +165,7 @@ func (s *space) store(prefix string, p record.Placement, stored *pb.StoredAdopti
 // whether that includes all of its changes. The state is nil for a placement outside the protocol.
 func (s *space) stateAfter(c *claim) (m *pb.MoveState, handedOver bool, err error) {
 	was := s.Home(c.prefix)
-	if was.State == 0 && !s.tracked[c.prefix] && !ordered(c.stored) || s.level < record.LevelMoves {
+	if was.State == 0 && !s.tracked[c.prefix] && !ordered(c.stored) {
 		return nil, false, nil
 	}
 	if m = s.moveState(c.prefix); c.stored.GetTime() == s.current(c.prefix).GetTime() {

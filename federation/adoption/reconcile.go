@@ -13,7 +13,7 @@ import (
 )
 
 // A takeover undoes the deletions that its copy lacked. They are listed with the superseded records,
-// under a name that record.SupersededOf rejects, so that older releases do not take them for empty values.
+// under a name that record.SupersededOf rejects, so that they are not taken for empty values.
 const deletionMark = "\x00deleted."
 
 // deletionKey returns the key of a deletion by a region. Only that region exports it.

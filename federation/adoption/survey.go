@@ -149,11 +149,8 @@ func (a *Adopter) askPeer(ctx context.Context, region [16]byte, method rpc.Metho
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	body, err := a.cfg.Ask(ctx, region, method, payload)
-	switch name := a.cfg.Peers.Name(region); {
-	case fault.Is(err, fault.Unsupported):
-		return nil, fault.Wrap(fault.Unsupported, err, "region %s runs release 0.3.0 or older", name).WithHint("upgrade that region first")
-	case fault.Is(err, fault.OutcomeUnknown), fault.Is(err, fault.Deadline):
-		return nil, fault.Wrap(fault.Unavailable, err, "region %s did not respond", name).WithHint("repeat the command")
+	if fault.Is(err, fault.OutcomeUnknown) || fault.Is(err, fault.Deadline) {
+		return nil, fault.Wrap(fault.Unavailable, err, "region %s did not respond", a.cfg.Peers.Name(region)).WithHint("repeat the command")
 	}
 	return body, err
 }

@@ -25,7 +25,7 @@ const (
 const (
 	askRates    = "rates"    // responses per second, and in `requests_per_second` the load that clients report
 	askBaseline = "baseline" // numbers of responses
-	askCalls    = "calls"    // askRates, and rows with the ports below; release 0.4.0 treats it as askRates
+	askCalls    = "calls"    // askRates, and rows with the ports below
 )
 
 // These mark the rows of Proxies.DrainCalls. No real port has such a name.

@@ -123,8 +123,7 @@ func (c *Controller) present(v *registry.View, d *pb.Drain, report *pb.DrainRepo
 func warnings(v *registry.View, d *pb.Drain, members []member) (all []string) {
 	shown := describe(v, d, nil)
 	for _, name := range strangers(v, members) {
-		all = append(all, fmt.Sprintf("the callers in region %q do not follow, because it has not joined: run the command there too, "+
-			"which requires a release after 0.3.0", name))
+		all = append(all, fmt.Sprintf("the callers in region %q do not follow, because it has not joined: run the command there too", name))
 	}
 	switch target, known := plan.DrainedRegion(v, d); {
 	case d.GetUndrain():

@@ -55,7 +55,7 @@ func (c *Controller) load(ctx context.Context, k record.Key, m proto.Message) (u
 }
 
 func (c *Controller) write(ctx context.Context, t *record.Txn) error {
-	t.Shard, t.Needs, t.Writer = record.ShardSystem, record.LevelRecovery, record.Writer{Time: time.Now().UnixNano(), Actor: "system"}
+	t.Shard, t.Writer = record.ShardSystem, record.Writer{Time: time.Now().UnixNano(), Actor: "system"}
 	op := record.Op{Type: record.OpTxn, Txn: t}
 	res, err := c.cfg.Region.Propose(ctx, op)
 	if err == nil {

@@ -241,8 +241,8 @@ func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error
 func (a report) explain(err error, region string) error {
 	switch {
 	case fault.Is(err, fault.Unsupported):
-		return fault.New(fault.Unsupported, "region %s runs an older release, or has not finished its upgrade to feature level %d",
-			region, record.LevelSurvival).WithHint("upgrade all regions that share the tenant")
+		return fault.New(fault.Unsupported, "region %s rejects the group: %s", region, textOf(err)).
+			WithHint("finish the upgrade of all regions that share the tenant")
 	case fault.Is(err, fault.Busy):
 		return err
 	case err != nil:

@@ -114,9 +114,6 @@ func (h *Host) answer(ctx context.Context, from [16]byte, tenant uint32, q quest
 	if err != nil {
 		return answer, err
 	}
-	if level := h.cfg.Region.Status().FeatureLevel; level < record.LevelSurvival {
-		return answer, fault.New(fault.Unsupported, "the region is at feature level %d", level)
-	}
 	name, _ := h.cfg.Views.View().TenantName(tenant)
 	_, namespace, ok := h.cfg.Views.View().NamespaceIDs(name, q.Namespace)
 	in := registry.NamespaceOf(name, q.Namespace)

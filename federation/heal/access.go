@@ -25,9 +25,8 @@ func readAccess(r state.Reader, self [16]byte, t *pb.Tenant, p *pb.PeerSetup) er
 		return err
 	}
 	p.AcceptsAccess[t.GetUid()] = setting.GetAccess().GetAccept()
-	if level, err := state.AppliedLevel(r); err != nil || level < record.LevelSurvival ||
-		!proto.Equal(setting.GetAccess(), &pb.LinkAccess{Accept: true}) {
-		return err
+	if !proto.Equal(setting.GetAccess(), &pb.LinkAccess{Accept: true}) {
+		return nil
 	}
 	// Only its replica recovers a local revocation, so the link must not return without the replicas.
 	// The peer may also be the home of this region's own tokens.

@@ -78,24 +78,24 @@ var undefined = record.Selector{{Namespace: "_undefined"}}
 
 // unconfirmed returns the channels that offer their whole class to every peer, but that no peer has returned. The peers have other
 // channels, so these may stand for lost ones with an audience.
-func (h *healing) unconfirmed() (all []record.Channel, level uint32, err error) {
+func (h *healing) unconfirmed() (all []record.Channel, err error) {
 	if len(h.Confirmed) == 0 || h.f.here.Identity.Group != nil { // nobody can edit the channels of a group
-		return nil, 0, nil
+		return nil, nil
 	}
 	onlyGroups := true // they import no endpoints
 	for peer, responded := range h.Asked {
 		id, _ := peering.ParseID(peer)
 		onlyGroups = onlyGroups && (!responded || h.f.peers.IsGroup(id))
 	}
-	all, level, err = h.ownChannels()
+	all, err = h.ownChannels()
 	return slices.DeleteFunc(all, func(c record.Channel) bool {
 		return !c.Unedited() || slices.Contains(h.Confirmed, c.ID) || onlyGroups && c.Class >= record.ClassEndpoints
-	}), level, err
+	}), err
 }
 
 // reportUnconfirmed blocks the healing for each unconfirmed channel.
 func (h *healing) reportUnconfirmed() error {
-	all, _, err := h.unconfirmed()
+	all, err := h.unconfirmed()
 	for _, c := range all {
 		h.blocked("", reviewLoss, "channel %d: no peer has it, so it may have been restricted; after `supercluster region unfence`, %s",
 			c.ID, untilDefined(&c))
@@ -111,35 +111,29 @@ func untilDefined(c *record.Channel) string {
 
 // closeUnconfirmed makes the unconfirmed channels export nothing. They no longer yield to a peer's document then, so it is called last.
 func (h *healing) closeUnconfirmed(ctx context.Context) error {
-	all, level, err := h.unconfirmed()
+	all, err := h.unconfirmed()
 	for i := 0; err == nil && i < len(all); i++ {
 		all[i].Selector = undefined
-		// A channel that yields to a document of its own generation is emptied. Otherwise, only the next backfill removes its records.
-		if level < record.LevelSurvival {
-			all[i].Generation++
-		}
-		err = h.writeDocument(ctx, &all[i])
+		err = h.writeDocument(ctx, &all[i]) // a channel that yields to a document of its own generation is emptied
 	}
 	return err
 }
 
-// ownChannels returns the channels of this region and its feature level.
-func (h *healing) ownChannels() (all []record.Channel, level uint32, err error) {
+// ownChannels returns the channels of this region.
+func (h *healing) ownChannels() (all []record.Channel, err error) {
 	err = h.f.here.Read(func(r state.Reader) (err error) {
-		if level, err = state.AppliedLevel(r); err == nil {
-			all, err = state.Channels(r)
-		}
+		all, err = state.Channels(r)
 		return err
 	})
-	return all, level, err
+	return all, err
 }
 
 // replaceFirstChannels writes back the documents whose IDs this region has since given to its first channels, and returns all channels.
 func (h *healing) replaceFirstChannels(ctx context.Context, found map[uint32][]source) (all []record.Channel, err error) {
-	all, level, err := h.ownChannels()
-	for i := 0; err == nil && level >= record.LevelSurvival && i < len(all); i++ {
+	all, err = h.ownChannels()
+	for i := 0; err == nil && i < len(all); i++ {
 		if doc := newestDocument(found[all[i].ID]); doc != nil && all[i].YieldsTo(doc) && h.bringBackDocument(ctx, doc) {
-			all, _, err = h.ownChannels() // another channel may have changed its class
+			all, err = h.ownChannels() // another channel may have changed its class
 		}
 	}
 	return all, err

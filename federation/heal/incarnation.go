@@ -39,13 +39,11 @@ func (h *healing) highestIncarnation(ctx context.Context) uint64 {
 	peers, _ := h.f.peers.List()
 	for _, p := range peers {
 		wanted := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, highest+1), uint64(h.Report.GetAt().AsTime().UnixNano()))
-		switch granted, err := h.f.links.Ask(ctx, p.ID, rpc.Reserve, wanted); {
-		case fault.Is(err, fault.Unsupported): // release 0.3.0 or earlier
-		case err != nil || len(granted) != reservationBytes:
+		granted, err := h.f.links.Ask(ctx, p.ID, rpc.Reserve, wanted)
+		if err != nil || len(granted) != reservationBytes {
 			return bound
-		default:
-			highest = max(highest, min(binary.BigEndian.Uint64(granted)-1, bound))
 		}
+		highest = max(highest, min(binary.BigEndian.Uint64(granted)-1, bound))
 	}
 	return highest
 }

@@ -37,14 +37,10 @@ type isolation struct {
 	endedAt time.Time
 }
 
-// tracksIsolation reports whether the region has ever had a peer, and all of its nodes maintain the setting.
+// tracksIsolation reports whether the region has ever had a peer.
 func tracksIsolation(r state.Reader) (bool, error) {
 	regions, err := state.Regions(r)
-	if err != nil || len(regions) < 2 {
-		return false, err
-	}
-	level, err := state.AppliedLevel(r)
-	return level >= record.LevelSurvival, err
+	return len(regions) > 1, err
 }
 
 // readIsolation returns nil if the setting does not exist.

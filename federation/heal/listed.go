@@ -3,21 +3,16 @@ package heal
 import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/peering"
-	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
 // signPeers adds the signed list of peers to a setup. A region that has one keeps it current under any leader.
 func (f *Healer) signPeers(setup *pb.RegionSetup, own peering.OwnPart, before []byte) error {
+	setup.ReturnsPeers = true
+	if !f.SignsPeers && len(before) == 0 {
+		return nil
+	}
 	return f.here.Read(func(r state.Reader) error {
-		level, err := state.AppliedLevel(r)
-		if err != nil || level < record.LevelSurvival {
-			return err
-		}
-		setup.ReturnsPeers = true
-		if !f.SignsPeers && len(before) == 0 {
-			return nil
-		}
 		row, _, err := state.ReadFederation(r)
 		if err != nil {
 			return err

@@ -54,7 +54,7 @@ func (l *loss) seemsLater(k record.Key, revision uint64, written int64) bool {
 }
 
 // datedLater guesses from its timestamp whether a write is newer than the copy. It is the last resort for
-// data without peers, which can be an empty start or precede the peering, and below record.LevelSurvival.
+// data without peers, which can be an empty start or precede the peering.
 func (l *loss) datedLater(k record.Key, written int64) bool {
 	if k.Shard == record.ShardSystem && l.fork.shared.sequence > 0 {
 		return false // clocks have no effect on settings if the logs overlap

@@ -118,7 +118,7 @@ func (s *lostSetup) recoverPeers(ctx context.Context, found *survey) error {
 	if s.doc.GetSetup() != nil {
 		return nil
 	}
-	// Releases up to 0.3.0 do not list their peers, so any region may have been one.
+	// A document without a setup does not list the peers, so any region may have been one.
 	return s.f.here.Read(func(r state.Reader) error {
 		for _, id := range slices.SortedFunc(maps.Keys(found.relayed), func(a, b [16]byte) int { return bytes.Compare(a[:], b[:]) }) {
 			if _, _, known, err := state.FindRegion(r, id); err != nil {

@@ -30,9 +30,6 @@ func readVotes(r state.Reader, setup *pb.RegionSetup) error {
 	if err != nil || len(votes.Records) == 0 {
 		return err
 	}
-	if level, err := state.AppliedLevel(r); err != nil || level < record.LevelSurvival {
-		return err
-	}
 	slices.SortStableFunc(votes.Records, func(a, b record.Record) int { return cmp.Compare(b.ModifyRevision, a.ModifyRevision) })
 	values, lost := map[record.Key][]byte{}, map[string]bool{}
 	for _, rec := range votes.Records[:min(len(votes.Records), maxVotes)] {

@@ -6,7 +6,6 @@ import (
 
 	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
-	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 )
 
@@ -25,9 +24,7 @@ func (u *Uplink) exchangeAddresses(ctx context.Context, calls *rpc.Caller) error
 			}
 		}
 		hints, err := a.Exchange(ctx, unreachable)
-		if fault.Is(err, fault.Unsupported) {
-			return nil // releases up to 0.3.0 do not know this call
-		} else if err != nil {
+		if err != nil {
 			l.here.Log.Debug("cannot exchange addresses with a peer", "region", l.peers.Name(u.Peer.ID), "error", err)
 		}
 		u.mu.Lock()

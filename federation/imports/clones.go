@@ -5,7 +5,6 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/rpc"
-	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -49,8 +48,5 @@ func (c *connection) show(ctx context.Context, calls *rpc.Caller, offers []feed.
 		return nil
 	}
 	_, err := calls.Call(ctx, rpc.Shown, question)
-	if fault.Is(err, fault.Unsupported) {
-		return nil // an earlier version does not know this call
-	}
 	return err
 }

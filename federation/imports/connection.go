@@ -12,7 +12,6 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
 	"supercluster/federation/rpc"
-	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -238,9 +237,6 @@ func (c *connection) askLeader(ctx context.Context, calls *rpc.Caller) error {
 		return nil
 	}
 	address, err := calls.Call(ctx, rpc.Leader, nil)
-	if fault.Is(err, fault.Unsupported) {
-		return nil // an earlier version does not know this call
-	}
 	if err == nil {
 		c.u.link.Prefer(string(address))
 	}

@@ -27,9 +27,6 @@ func (c *connection) askKept(ctx context.Context, calls *rpc.Caller, offers []fe
 		question = feed.AppendHeld(question, h)
 	}
 	answer, err := calls.Call(ctx, rpc.Kept, question)
-	if fault.Is(err, fault.Unsupported) {
-		return nil // an earlier version does not know this call
-	}
 	for err == nil && len(answer) > 0 {
 		document, rest, ok := feed.CutSized(answer)
 		if !ok {

@@ -9,6 +9,5 @@ type Handover struct {
 	// Regained is set if the peer has adopted such names back, and its records have yet to arrive.
 	Regained bool
 	// Awaited is set if this region needs more of the peer's records to follow an adoption by that peer.
-	// It requires record.LevelMoves.
 	Awaited bool
 }

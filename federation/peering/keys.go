@@ -43,9 +43,6 @@ func (a *Admission) InviteNewKeys(ctx context.Context, region [16]byte, lifetime
 		return nil, fault.Field("replace_keys", "region %q is not a peer", a.peers.Name(region)).
 			WithHint("run the command in each peer of the region that has new keys")
 	}
-	if err := a.canReplace(); err != nil {
-		return nil, err
-	}
 	inv, err := a.invite(ctx, lifetime, region[:], w)
 	if err == nil {
 		inv.ReplacedKey = p.Doc.GetFeedKey()
@@ -63,21 +60,7 @@ func (a *Admission) AcceptNewKeys(ctx context.Context, region [16]byte, inv *pb.
 	case region != a.peers.self && region != inviter:
 		return nil, fault.Field("replace_keys", "region %q is neither this region nor the inviting one", a.peers.Name(region))
 	}
-	if err := a.canReplace(); err != nil {
-		return nil, err
-	}
 	return a.accept(ctx, inv, region, w)
-}
-
-// canReplace fails while a node of this region may run a release that would keep the old keys.
-func (a *Admission) canReplace() error {
-	return a.here.Read(func(r state.Reader) error {
-		level, err := state.AppliedLevel(r)
-		if err == nil && level < record.LevelRecovery {
-			return fault.New(fault.Unsupported, "replacing keys requires feature level %d", record.LevelRecovery).WithHint("finish the upgrade of this region")
-		}
-		return err
-	})
 }
 
 // invitedPeer returns the ID of the peer whose keys an invitation replaces, or nothing.

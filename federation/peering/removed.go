@@ -122,7 +122,7 @@ func (a *Admission) answerRemoved(caller [16]byte) (body []byte, err error) {
 	return body, err
 }
 
-// isReplaced judges a removed region. An earlier release leaves no note, and a healing recovers none.
+// isReplaced judges a removed region. Old removals have no note, and a healing recovers none.
 func (a *Admission) isReplaced(region [16]byte, note []byte) (bool, error) {
 	const timeBytes = 8
 	if len(note) > timeBytes {

@@ -21,7 +21,7 @@ type Hidden struct {
 	Own    bool
 	// Records is their number by kind.
 	Records map[record.Kind]int
-	// Protective is the part of Records that a region retains from record.LevelRecovery.
+	// Protective is the part of Records that a region retains.
 	Protective map[record.Kind]int
 	// Peer is the region in which own records are hidden, if they are counted for each peer.
 	Peer string

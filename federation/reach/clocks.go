@@ -30,7 +30,7 @@ func ahead(shown, before, after time.Time) time.Duration {
 	return shown.Sub(before.Add(after.Sub(before) / 2))
 }
 
-// ofRegion stores the offset of a region. An earlier version does not send its clock.
+// ofRegion stores the offset of a region.
 func (c *clocks) ofRegion(id [16]byte, asked, answered time.Time, shown *timestamppb.Timestamp) {
 	if shown.IsValid() {
 		c.regions[id] = ahead(shown.AsTime(), asked, answered)

@@ -12,7 +12,6 @@ import (
 	"supercluster/federation/liveness"
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
-	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -125,20 +124,15 @@ func (r *Monitor) askOnce(ctx context.Context, id [16]byte) {
 	at, asked := r.stamp(), r.here.Now()
 	body, err := r.cfg.Ask(ctx, id, rpc.Reach, nil)
 	heard, answered := r.stamp(), r.here.Now()
-	if err != nil && !fault.Is(err, fault.Unsupported) {
-		return
-	}
 	row := &pb.ReachRow{}
-	if err == nil && proto.Unmarshal(body, row) != nil {
+	if err != nil || proto.Unmarshal(body, row) != nil {
 		return
 	}
 	r.note(func() {
 		r.machine.Heard(id, at, heard-at)
 		r.machine.Reported(id, liveness.Condition{CannotCommit: row.GetCannotCommit(), Fenced: row.GetFenced()})
-		if err == nil { // an earlier version does not know this call
-			r.machine.Told(id, at-max(row.GetAge().AsDuration(), 0), seenOf(row))
-			r.clocks.ofRegion(id, asked, answered, row.GetClock())
-		}
+		r.machine.Told(id, at-max(row.GetAge().AsDuration(), 0), seenOf(row))
+		r.clocks.ofRegion(id, asked, answered, row.GetClock())
 	})
 }
 

@@ -122,8 +122,6 @@ func (r Reporter) ask(ctx context.Context, region [16]byte, out *pb.RegionReadin
 		out.Keys, out.Other = told.GetKeys(), told.GetOther()
 		out.BackupAge, out.BackupError = told.GetBackupAge(), told.GetBackupError()
 		out.Services.Count = max(out.Services.Count, told.GetServices().GetCount()) // it may not export all of them
-	case fault.Is(err, fault.Unsupported):
-		out.Error = "it runs release 0.3.0 or earlier"
 	case typed && ctx.Err() == nil:
 		out.Error = strings.ToValidUTF8(e.Message, "?")
 	default:

@@ -14,7 +14,6 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/federation/transfer"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -24,22 +23,11 @@ import (
 // maxAttempts bounds how often the new home plans a call again because one of its records has just changed.
 const maxAttempts = 5
 
-func (m *Mover) checkLevel() error {
-	if level := m.cfg.Region.Status().FeatureLevel; level < record.LevelSurvival {
-		return fault.New(fault.Conflict, "region %s is at feature level %d, and moving data requires level %d",
-			m.cfg.Data.View().Region(), level, record.LevelSurvival).WithHint("finish its upgrade; `supercluster upgrade check` shows what is left")
-	}
-	return nil
-}
-
 // Answer implements adoption.Data.
 func (m *Mover) Answer(ctx context.Context, c adoption.DataCall) ([]byte, error) {
 	var call transfer.Merge
 	if json.Unmarshal(c.Payload, &call) != nil { // the error could quote a secret
 		return nil, fault.New(fault.Invalid, "a call about the data of a namespace is malformed")
-	}
-	if err := m.checkLevel(); err != nil {
-		return nil, err
 	}
 	m.receiving.Lock()
 	defer m.receiving.Unlock()

@@ -88,7 +88,7 @@ func (j *job) run(ctx context.Context) error {
 		j.freezing.Lock()
 		defer j.freezing.Unlock()
 	}
-	if err := cmp.Or(j.checkLevel(), j.cfg.Data.Secrets.CatchUp(ctx)); err != nil {
+	if err := j.cfg.Data.Secrets.CatchUp(ctx); err != nil {
 		return err
 	}
 	all, err := j.namespaces()

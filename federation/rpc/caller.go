@@ -116,9 +116,6 @@ func (c *Caller) drop(id uint64) {
 // AskClock asks for the time of the peer, for PeerTime.
 func (c *Caller) AskClock(ctx context.Context) error {
 	b, err := c.Call(ctx, Clock, nil)
-	if fault.Is(err, fault.Unsupported) {
-		return nil // an earlier version does not know this call
-	}
 	stamp, n := binary.Varint(b)
 	if err != nil || n <= 0 {
 		return err

@@ -70,8 +70,6 @@ func (s *Sender) obstacle(h *holdings, b *bundle) string {
 	tenant, _ := p.TenantName(b.tenant)
 	members, survives := s.cfg.Group.AccessOf(tenant)
 	switch {
-	case s.cfg.Level() < record.LevelSurvival:
-		return here + " must finish its upgrade first"
 	case survives && slices.Contains(members, h.region.Region.GetId()) && !slices.Contains(members, s.self):
 		return here + " is no member of the group that stores them, so its copies may be outdated"
 	case b.inGroup:

@@ -96,7 +96,7 @@ func namesOther(view *registry.View, label, origin string) bool {
 func (s *Sender) mayFollow(view *registry.View, claim *rbac.Adoption, former, successor string) bool {
 	p, tenant := view.Policy(), claim.Item.Tenant
 	home, known := view.RegionNamed(claim.Home())
-	if !known || s.cfg.Level() < record.LevelSurvival || former != s.self && p.Ceiling(tenant, claim.Home()) == nil {
+	if !known || former != s.self && p.Ceiling(tenant, claim.Home()) == nil {
 		return false
 	}
 	return former == s.self && claim.Home() == successor || followedBy(p, former, claim) != nil ||

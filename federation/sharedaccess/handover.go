@@ -12,7 +12,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/region/record"
 	"supercluster/registry/rbac"
 )
 
@@ -42,12 +41,9 @@ func (s *Sender) HandOver(
 	}
 	var waiting error
 	for _, b := range h.bundles {
-		reason := "region " + h.region.Name + " must finish its upgrade first"
-		if s.cfg.Level() >= record.LevelSurvival {
-			call := &pb.AccessHandover{Tenant: h.tenantUID(b.tenant), DryRun: dryRun, Digest: h.digest(b.tenant)}
-			if reason, err = ask(to, call); err != nil {
-				return err
-			}
+		reason, err := ask(to, &pb.AccessHandover{Tenant: h.tenantUID(b.tenant), DryRun: dryRun, Digest: h.digest(b.tenant)})
+		if err != nil {
+			return err
 		}
 		h.describe(progress, b, reason)
 		if reason == "" && dryRun {
@@ -91,11 +87,7 @@ func (h *holdings) describeFollowers(
 func (s *Sender) whyNotFollow(tenant uint32, retiring, successor string) string {
 	view := s.cfg.Views.View()
 	p, here := view.Policy(), "region "+view.HomeOf(nil)
-	switch {
-	case p.Ceiling(tenant, retiring) == nil:
-	case s.cfg.Level() < record.LevelSurvival:
-		return here + " must finish its upgrade first"
-	case p.Ceiling(tenant, successor) == nil:
+	if p.Ceiling(tenant, retiring) != nil && p.Ceiling(tenant, successor) == nil {
 		return here + " does not accept shared access from the new home; see `supercluster tenant link --accept-access`"
 	}
 	return ""

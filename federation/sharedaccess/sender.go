@@ -85,9 +85,8 @@ type Config struct {
 	Group  Group
 	Log    *slog.Logger
 	Meter  metric.Meter
-	// Self is the ID of this region, and Level returns its feature level.
-	Self  [16]byte
-	Level func() uint32
+	// Self is the ID of this region.
+	Self [16]byte
 	// Silence returns how long a peer has not been heard, and false if it never was.
 	Silence func(region [16]byte) (time.Duration, bool)
 	// Operator reports whether a principal of a peer may change the homes of a tenant.

@@ -113,7 +113,7 @@ func propose(ctx context.Context, region Region, tenant uint32, txn *record.Txn)
 	if len(txn.Then) == 0 {
 		return nil
 	}
-	txn.Needs, txn.Writer = record.LevelRecovery, record.Writer{Time: time.Now().UnixNano(), Actor: actor}
+	txn.Writer = record.Writer{Time: time.Now().UnixNano(), Actor: actor}
 	return commit(ctx, region, tenant, txn)
 }
 

@@ -146,7 +146,7 @@ func (c *Config) commit(ctx context.Context, revision uint64, message string, op
 	guard := record.Compare{Key: op.Key, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: revision}
 	guard.Key.Kind = record.KindCertificate
 	return c.Region.Commit(ctx, record.Op{Type: record.OpTxn, Tenant: op.Key.Tenant, Txn: &record.Txn{
-		Shard: record.ShardData, Needs: record.LevelRecovery, Compare: []record.Compare{guard}, Then: []record.TxnOp{op},
+		Shard: record.ShardData, Compare: []record.Compare{guard}, Then: []record.TxnOp{op},
 		Writer: record.Writer{Time: time.Now().UnixNano(), Actor: actor, Message: message},
 	}})
 }

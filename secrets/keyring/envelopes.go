@@ -6,7 +6,6 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/secrets/envelope"
 )
@@ -50,8 +49,6 @@ func (r *Ring) sealingKey(ctx context.Context, replacing bool) (*envelope.Key, e
 		if err := r.foreignKey(keys); err != nil && (!replacing || !r.allReplaced(ctx, keys)) {
 			return nil, r.sealed(err)
 		}
-		return keys.Key, nil
-	case keys.Key != nil && fault.Is(err, fault.Unsupported): // the feature level has no ring
 		return keys.Key, nil
 	default:
 		return nil, err

@@ -32,8 +32,6 @@ type Config struct {
 	// View returns the registry, whose certificates and webhooks tell whether a key file is the
 	// region's while there is no ring.
 	View func() *registry.View
-	// Level returns the feature level of the region. If it is nil, that is the newest.
-	Level func() uint32
 	// Changed is called by Check when the node may be able to decrypt more than before.
 	Changed func()
 	Log     *slog.Logger

@@ -66,35 +66,23 @@ func TestWrap_BindsTenantAndPlace(t *testing.T) {
 	}
 }
 
-func TestBeginMaster_KeepsTheReplicationKeyDuringAnUpgrade(t *testing.T) {
-	level := func() uint32 { return record.LevelSurvival - 1 }
-	ring := keyring.New(keyring.Config{Region: testring.NewRegion(t), Key: testring.NewKey(), Level: level})
-	before, err := ring.RegionKey(t.Context(), keyring.ReplicationKey)
-	must(t, err)
-	begun, err := ring.BeginMaster(t.Context())
-	must(t, err)
-	after, err := ring.RegionKey(t.Context(), keyring.ReplicationKey)
-	must(t, err)
-	if same := bytes.Equal(before, after); !same || !strings.Contains(strings.Join(begun.Warnings, "; "), "was not replaced") {
-		t.Errorf("the key is the same: %v, and the warnings are %q", same, begun.Warnings)
-	}
-}
-
 func TestBeginMaster_ResumedWarnsOfAKeptReplicationKey(t *testing.T) {
-	for _, first := range []uint32{record.LevelSurvival - 1, record.LevelSurvival} {
-		level := first
-		ring := keyring.New(keyring.Config{Region: testring.NewRegion(t), Key: testring.NewKey(), Level: func() uint32 { return level }})
-		_, err := ring.RegionKey(t.Context(), keyring.ReplicationKey)
+	for _, kept := range []bool{true, false} {
+		ring := keyring.New(keyring.Config{Region: testring.NewRegion(t), Key: testring.NewKey()})
+		if !kept {
+			_, err := ring.RegionKey(t.Context(), keyring.ReplicationKey)
+			must(t, err)
+		}
+		_, err := ring.BeginMaster(t.Context())
 		must(t, err)
-		_, err = ring.BeginMaster(t.Context())
+		_, err = ring.RegionKey(t.Context(), keyring.ReplicationKey) // if it is new, the rotation has not written it
 		must(t, err)
 		_, _, err = ring.RewrapKeys(t.Context(), time.Now())
 		must(t, err)
-		level = record.LevelSurvival
 		begun, err := ring.BeginMaster(t.Context())
 		must(t, err)
-		if kept := first < level; !begun.Resumed || (len(begun.Warnings) > 0) != kept {
-			t.Errorf("a rotation that began at level %d resumes with %+v", first, begun)
+		if !begun.Resumed || (len(begun.Warnings) > 0) != kept {
+			t.Errorf("kept %t: the rotation resumes with %+v", kept, begun)
 		}
 	}
 }
@@ -256,24 +244,6 @@ func TestBeginMaster_ChecksTheOtherNodes(t *testing.T) {
 	kms.Down.Store(true) // n2 has kept the key that it checked
 	must(t, read(n2))
 	testring.WantError(t, read(n3), fault.Sealed, "secrets.kms is not set")
-}
-
-func TestEnvelope_BelowTheFeatureLevel(t *testing.T) {
-	r, key := testring.NewRegion(t), testring.NewKey()
-	reject := func(op record.Op, _ func() (record.Result, error)) (record.Result, error) {
-		if op.Level() < record.LevelHardened {
-			t.Errorf("the ring is written at level %d", op.Level())
-		}
-		return record.Result{}, fault.New(fault.Unsupported, "this operation requires feature level 6")
-	}
-	r.Intercept(reject)
-	n := r.Start("n1", keyring.Keys{Key: key, KMS: &testring.KMS{}})
-	s, err := n.Envelope().Seal("name", dataKey, keyring.Random)
-	must(t, err)
-	_, err = key.Open("name", s) // as an older node does
-	must(t, err)
-	_, _, err = n.Wrap(t.Context(), "acme", dataKey, binding)
-	testring.WantError(t, err, fault.Unsupported, "feature level 6")
 }
 
 func TestLocksData_RequiresSomethingEncrypted(t *testing.T) {

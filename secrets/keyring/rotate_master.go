@@ -14,7 +14,7 @@ import (
 
 const (
 	unchanged          = "the master key was not changed"
-	keptReplicationKey = "the key with which this region receives secrets was not replaced; repeat the command after the upgrade"
+	keptReplicationKey = "the key with which this region receives secrets was not replaced; repeat the command after this rotation"
 )
 
 // Begun describes the start of a rotation of the master key.
@@ -63,9 +63,7 @@ func (r *Ring) BeginMaster(ctx context.Context) (Begun, error) {
 			{masterName, m.revision, &pb.StoredKeySet{Keys: []*pb.StoredKey{previous, next.stored}, Rekeying: true}},
 			{envelopeName, envelopes.revision, nextEnvelopes(envelopes, next, append(keys.files(), m.current.file))},
 		}
-		if replication != nil && r.cfg.Level != nil && r.cfg.Level() < record.LevelSurvival { // an older leader would publish the old key
-			warnings = append(warnings, keptReplicationKey)
-		} else if replication != nil { // the earlier versions stay, for the records that were encrypted for them
+		if replication != nil { // the earlier versions stay, for the records that were encrypted for them
 			set := replication.under(next.key)
 			set.Keys = append(set.Keys, next.key.wrap(replication.name, replication.current.version+1, randomKey()))
 			writes = append(writes, write{replication.name, replication.revision, set})

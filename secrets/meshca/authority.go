@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
@@ -55,8 +54,6 @@ type Config struct {
 	RegionKey func(ctx context.Context, name string) ([]byte, error)
 	// Keyless returns the reason why no node can use the key ring, or nil.
 	Keyless func(ctx context.Context) error
-	// Level returns the feature level of the region.
-	Level func() uint32
 	// Nodes lists the members of the region, and Held the proxies of this node.
 	Nodes func() []string
 	Held  func() []Held
@@ -119,18 +116,8 @@ func (a *Authority) TrustChanged() <-chan struct{} {
 
 // Problem returns the reason why the region cannot issue workload certificates, or nil.
 func (a *Authority) Problem(ctx context.Context) error {
-	if err := a.checkLevel(); err != nil {
-		return err
-	}
 	if err := a.cfg.Keyless(ctx); err != nil {
 		return keyFault(err)
-	}
-	return nil
-}
-
-func (a *Authority) checkLevel() error {
-	if a.cfg.Level() < record.LevelHardened {
-		return fault.New(fault.Unsupported, "the service mesh requires feature level %d", record.LevelHardened).WithHint("finish the upgrade of this region")
 	}
 	return nil
 }

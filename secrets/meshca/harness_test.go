@@ -64,8 +64,8 @@ func (s *site) start(name string, adjust ...func(*Config)) *node {
 	n := &node{ring: s.Start(name, s.keys)}
 	cfg := Config{
 		Region: s, Views: s, RegionID: ownID, Domain: "example.org", LeafTTL: time.Hour, RegionKey: n.ring.RegionKey,
-		Keyless: func(context.Context) error { return nil }, Level: func() uint32 { return record.FeatureLevel },
-		Nodes: func() []string { return slices.Sorted(maps.Keys(s.nodes)) }, Held: func() []Held { return n.held },
+		Keyless: func(context.Context) error { return nil },
+		Nodes:   func() []string { return slices.Sorted(maps.Keys(s.nodes)) }, Held: func() []Held { return n.held },
 		Publish: func(_ context.Context, m *pb.MeshTrust) error { s.describe(1, "dc1", m); return nil },
 		Log:     slog.New(slog.DiscardHandler), Meter: noop.NewMeterProvider().Meter(""),
 	}

@@ -131,11 +131,3 @@ func TestIssue_KeyRing(t *testing.T) {
 		s.must(verify(leaf.Chain, n.roots(), time.Now()))
 	}
 }
-
-func TestIssue_RequiresTheFeatureLevel(t *testing.T) {
-	s, _ := newSite(t)
-	n := s.start("n1", func(c *Config) { c.Level = func() uint32 { return record.LevelHardened - 1 } })
-	_, err := n.Issue(t.Context(), web)
-	testring.WantError(t, err, fault.Unsupported, "feature level 6")
-	testring.WantError(t, n.Problem(t.Context()), fault.Unsupported, "feature level 6")
-}

@@ -30,9 +30,6 @@ func decode(rec record.Record) (*pb.StoredMeshCA, error) {
 // update changes the record by compare-and-swap, and returns the state afterwards. It may call change
 // several times.
 func (a *Authority) update(ctx context.Context, w write, change func(ca *pb.StoredMeshCA, now time.Time) error) (*snapshot, error) {
-	if err := a.checkLevel(); err != nil {
-		return nil, err
-	}
 	for range maxAttempts {
 		rec, _, _, err := a.cfg.Region.Get(ctx, recordKey, 0, record.LevelLinearizable)
 		if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
@@ -46,9 +45,9 @@ func notACopy(d *store.Draft) error {
 
 // canChangeHomes works on a nil Runner.
 func (r *Runner) canChangeHomes() error {
-	if r == nil || r.cfg.Level() < record.LevelRecovery {
-		return fault.New(fault.Unsupported, "changing the home of a secret requires a federated region at feature level %d", record.LevelRecovery).
-			WithHint("finish the upgrade of this region, or use `supercluster secret adopt`")
+	if r == nil {
+		return fault.New(fault.Unsupported, "changing the home of a secret requires a federated region").
+			WithHint("use `supercluster secret adopt`")
 	}
 	return nil
 }

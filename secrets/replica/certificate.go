@@ -207,7 +207,7 @@ func (c *certificateStep) set(kind record.Kind, value []byte) record.TxnOp {
 func (c *certificateStep) commit(ctx context.Context, message string, ops ...record.TxnOp) error {
 	guard := record.Compare{Key: c.key(record.KindCertificate, record.ScopeRegion), Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: c.revision}
 	return c.propose(ctx, record.Op{Type: record.OpTxn, Tenant: c.id.tenant, Txn: &record.Txn{
-		Shard: record.ShardData, Needs: record.LevelRecovery, Compare: []record.Compare{guard}, Then: ops, Writer: write(message).Writer,
+		Shard: record.ShardData, Compare: []record.Compare{guard}, Then: ops, Writer: write(message).Writer,
 	}})
 }
 

@@ -79,7 +79,7 @@ func (r *Runner) awaitHome(ctx context.Context, h sender, public []byte) string 
 			return ""
 		case err == nil:
 			problem = h.name + " (has not received the new key)"
-		case fault.Is(err, fault.Unsupported), fault.Is(err, fault.Invalid):
+		case cannotConfirm(err):
 			problem = h.name + " (must be upgraded to confirm it)"
 		}
 		if !lifecycle.Sleep(ctx, deliveryPoll) {

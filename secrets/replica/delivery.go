@@ -122,7 +122,8 @@ func (s *sending) checkDelivered(ctx context.Context, v *pb.SecretVersion, now t
 				s.answers.set(s.id, d.id, answer{confirmed: v.GetCreated()})
 			default:
 				waiting := len(status.GetRotation().GetWaitingVersions()) > 0
-				delivered = cannotBeAsked(err) && !last.outdated && (!waiting || s.heardSince(d.id, now.Add(-recentContact), now))
+				noLink := fault.Is(err, fault.Unavailable)
+				delivered = noLink && !last.outdated && (!waiting || s.heardSince(d.id, now.Add(-recentContact), now))
 			}
 		}
 		if !delivered {
@@ -131,11 +132,6 @@ func (s *sending) checkDelivered(ctx context.Context, v *pb.SecretVersion, now t
 		}
 	}
 	return nil
-}
-
-// cannotBeAsked reports whether an error means that a region has no direct link or runs release 0.3.0.
-func cannotBeAsked(err error) bool {
-	return fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Unsupported)
 }
 
 func (s *sending) heardSince(region [16]byte, since, now time.Time) bool {

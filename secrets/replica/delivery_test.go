@@ -44,7 +44,7 @@ func TestDelivery(t *testing.T) {
 		"excluded while unreachable":      {to: excluded, sent: 1, failure: "no channel", age: time.Hour, want: behind},
 		"sent but not stored":             {sent: 2, outdated: true, want: "has not stored version 2"},
 		"no response":                     {sent: 2, unanswered: fault.New(fault.OutcomeUnknown, "timeout"), want: behind},
-		"earlier release":                 {sent: 2, unanswered: fault.New(fault.Unsupported, "call 13")},
+		"rejected call":                   {sent: 2, unanswered: fault.New(fault.Unsupported, "call 13"), want: behind},
 		"behind a relay":                  {sent: 2, unanswered: noLink, waiting: []uint64{1}},
 		"lost while it was outdated":      {sent: 2, age: 30 * time.Second, unanswered: noLink, waiting: []uint64{1}, want: behind},
 		"lost just after it was outdated": {sent: 2, unanswered: noLink, last: answer{outdated: true}, want: behind},

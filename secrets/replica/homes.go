@@ -44,8 +44,7 @@ func homesIn(self [16]byte, m *pb.Secret) homes {
 	return homes{{RegionId: home, Since: status.GetCreated()}}
 }
 
-// announced returns the homes in the metadata record of a region, or nothing if they are invalid. Release
-// 0.3.0 sends none.
+// announced returns the homes in the metadata record of a region, or nothing if they are missing or invalid.
 func announced(metadata *pb.StoredSecretReplica, sender string) homes {
 	h := homes(metadata.GetHomes())
 	if len(h) > maxHomes || h.last().GetRegionId() != sender || slices.ContainsFunc(h, func(p *pb.SecretHome) bool {
@@ -189,7 +188,7 @@ func (h holding) accepts(claimed homes, followed takeovers) bool {
 
 // namedRegions returns the IDs of the regions that the home of a secret or copy has named.
 func namedRegions(m *pb.Secret) (all []string) {
-	// A node of release 0.3.0 keeps home_regions when it adopts a copy.
+	// A secret that was adopted from a copy can have outdated home_regions.
 	if status := m.GetStatus(); status.GetHomeId() != "" || status.GetSuccessor() != "" {
 		all = slices.Clone(status.GetHomeRegions())
 	}

@@ -9,7 +9,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/region/record"
 	"supercluster/secrets/keyring"
 )
 
@@ -21,10 +20,6 @@ const maxFormerKeys = 64
 func (r *Runner) privateKey(ctx context.Context, rec *pb.StoredSecretReplica) (hpke.PrivateKey, error) {
 	r.keyMu.Lock()
 	defer r.keyMu.Unlock()
-	if r.cfg.Level() < record.LevelHardened {
-		return nil, fault.New(fault.Unsupported, "secrets require feature level %d", record.LevelHardened).
-			WithHint("finish the upgrade of this region")
-	}
 	seed, err := r.cfg.RegionKey(ctx, keyring.ReplicationKey)
 	if err != nil {
 		return nil, err

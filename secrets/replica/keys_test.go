@@ -9,7 +9,6 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/region/record"
 )
 
 func TestLacksKey(t *testing.T) {
@@ -31,7 +30,7 @@ func TestLacksKey(t *testing.T) {
 		"an unreadable key": {err: errors.New("sealed"), want: true},
 	} {
 		r, err := New(Config{
-			Self: self.id, Meter: noop.Meter{}, Level: func() uint32 { return record.LevelHardened },
+			Self: self.id, Meter: noop.Meter{},
 			RegionKey:  func(context.Context, string) ([]byte, error) { return c.current, c.err },
 			FormerKeys: func(context.Context, string) ([][]byte, error) { return c.former, nil },
 			Publish:    func(context.Context, []byte) error { return nil },

@@ -11,7 +11,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
@@ -146,7 +145,7 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 		err = c.setAside(ctx, home, c.unadopted(home, m))
 	case restored && replacesLastCopy(m, c.local, unreviewed):
 		return lost, c.dropDestroyed(ctx, home, m)
-	case restored && c.cfg.Level() >= record.LevelRecovery:
+	case restored:
 		err = c.setAside(ctx, home, c.lostBy(home, m))
 	}
 	if err != nil {

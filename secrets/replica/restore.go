@@ -174,7 +174,7 @@ func (s *sending) names(region []byte) bool {
 // a restore.
 func (s *sending) newMetadata() *pb.StoredSecretReplica {
 	rec := &pb.StoredSecretReplica{Incarnation: s.federation.Incarnation, Homes: s.homes}
-	if s.federation.Incarnation <= 1 && s.cfg.Level() < record.LevelRecovery || s.origin.name == "" {
+	if s.origin.name == "" {
 		return rec
 	}
 	former := slices.Clone(s.stored.metadata.GetWithdrawn())

@@ -45,8 +45,6 @@ type Config struct {
 	// Publish stores the public key in the document of this region, and PublishFormer the IDs of the earlier ones.
 	Publish       func(ctx context.Context, public []byte) error
 	PublishFormer func(ctx context.Context, ids [][]byte) error
-	// Level returns the feature level of the region.
-	Level func() uint32
 	// Rejecting lists the peers that reject the connections of this region.
 	Rejecting func() [][16]byte
 	// Age returns the time since the last sign of life from a peer.

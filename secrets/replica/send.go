@@ -310,7 +310,7 @@ func (s *sending) writeStatus(ctx context.Context, status []*pb.SecretReplicaSta
 	m := proto.CloneOf(s.secret.Message)
 	m.Status.Replicas = status
 	// Storing the mount now saves the write by which a later leader would send it again.
-	if m.GetVaultMount() == "" && secretspec.ImportedFrom(m) != s.id.name && s.cfg.Store.StoresMounts() {
+	if m.GetVaultMount() == "" && secretspec.ImportedFrom(m) != s.id.name {
 		mount, err := s.cfg.Store.MountOf(ctx, s.ref.NamespaceKey, m)
 		if err != nil {
 			return err

@@ -12,7 +12,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/registry/secretspec"
 	"supercluster/registry/valid"
 	"supercluster/secrets/store"
@@ -39,7 +38,7 @@ func (c *receiving) outdated(o *offer) bool {
 // findHeir returns the offer of the region that has become the home of the local secret, or nil, and
 // stores the successor. The problem describes a claim that is not accepted.
 func (c *receiving) findHeir(ctx context.Context) (heir *offer, contested problem, err error) {
-	if c.local == nil || c.cfg.Level() < record.LevelRecovery {
+	if c.local == nil {
 		return nil, problem{}, nil
 	}
 	status := c.local.GetStatus()

@@ -132,7 +132,7 @@ func (p *placing) place(o *offer) string {
 			return twin
 		}
 	}
-	if local == nil || !o.named || secretspec.SpareMount(name) != "" || p.replaces(o, local) || !p.cfg.Store.StoresMounts() {
+	if local == nil || !o.named || secretspec.SpareMount(name) != "" || p.replaces(o, local) {
 		return name
 	}
 	if mount := p.mountOf(o); mount != "" && mount != p.localMount(local) {

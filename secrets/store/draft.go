@@ -200,9 +200,7 @@ func (d *Draft) startTTL(v *pb.SecretVersion) {
 
 // SetExpiry sets the time at which a version expires, and whether it came from the TTL of the secret.
 func (d *Draft) SetExpiry(v *pb.SecretVersion, at *timestamppb.Timestamp, fromTTL bool) {
-	if v.Expires, v.ExpiresFromTtl = at, nil; d.store.hasLevel(record.LevelRecovery) {
-		v.ExpiresFromTtl = &fromTTL
-	}
+	v.Expires, v.ExpiresFromTtl = at, &fromTTL
 }
 
 // valueOps encrypts the changed values.

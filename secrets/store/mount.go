@@ -56,7 +56,7 @@ func (s *Store) MountOf(ctx context.Context, in registry.NamespaceKey, m *pb.Sec
 }
 
 // StoresMounts reports whether all servers of the region keep Secret.vault_mount.
-func (s *Store) StoresMounts() bool { return s.hasLevel(record.LevelSurvival) }
+func (s *Store) StoresMounts() bool { return s.HasLevel(record.LevelSurvival) }
 
 type throughKey struct{}
 
@@ -94,15 +94,10 @@ func (d *Draft) recordMount(ctx context.Context) (err error) {
 	if !d.Exists && d.mount.Path == "" {
 		d.mount, err = d.store.MountOf(ctx, d.at.ref.NamespaceKey, d.Secret)
 	}
-	if err == nil && d.mount.Path != d.Secret.GetVaultMount() && d.store.StoresMounts() {
+	if err == nil && d.mount.Path != d.Secret.GetVaultMount() {
 		d.Secret.VaultMount = d.mount.Path
 	}
 	return err
-}
-
-// takesSpareName reports whether the draft creates a secret that release 0.4.0 would serve through the wrong mount.
-func (d *Draft) takesSpareName() bool {
-	return !d.Exists && d.Secret.GetStatus().GetHome() == "" && secretspec.SpareMount(d.at.ref.Name) != ""
 }
 
 // keeps returns the number of versions to keep. A write that bypasses the mount must not destroy versions that

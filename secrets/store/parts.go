@@ -5,6 +5,3 @@ func (s *Store) Region() Region { return s.region }
 
 // Views returns the source of the views that the store reads.
 func (s *Store) Views() Views { return s.views }
-
-// HasLevel reports whether the region has reached a feature level.
-func (s *Store) HasLevel(level uint32) bool { return s.hasLevel(level) }

@@ -57,9 +57,9 @@ func (s *Store) CatchUp(ctx context.Context) error {
 // LastRestore describes the restore that the history of the store began with.
 func (s *Store) LastRestore() (record.Restore, error) { return record.RestoreOf(s.region) }
 
-// hasLevel reports whether the region has reached a feature level. A Region that does not expose its
+// HasLevel reports whether the region has reached a feature level. A Region that does not expose its
 // state has no levels, and supports everything.
-func (s *Store) hasLevel(level uint32) bool {
+func (s *Store) HasLevel(level uint32) bool {
 	region, ok := s.region.(interface {
 		Pin() (state.Reader, func(), error)
 	})

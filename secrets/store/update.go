@@ -159,9 +159,6 @@ func (s *Store) build(ctx context.Context, c *Change) (*Draft, record.Op, error)
 		return d, record.Op{}, err
 	}
 	op, err := registry.SecretOp(at.key, d.meta.ModifyRevision, d.Secret, values, c.Write)
-	if err == nil && d.takesSpareName() {
-		op.Txn.Needs = record.LevelSurvival
-	}
 	return d, op, err
 }
 

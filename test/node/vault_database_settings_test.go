@@ -173,7 +173,7 @@ func (db *vaultDatabase) testStoredStatements(t *testing.T) {
 	db.sql(t, "TABLE kept")
 }
 
-// testLateStatements has a lease without statements, as release 0.4.0 wrote it, and one whose role moves to another connection.
+// testLateStatements has a lease without statements, and one whose role moves to another connection.
 func (db *vaultDatabase) testLateStatements(t *testing.T) {
 	db.role(t, "app-late", `"max_ttl":0`)
 	bare := db.issue(t, db.vaultEndpoint, "creds/app-late")
@@ -266,7 +266,7 @@ func (db *vaultDatabase) testLockedUsers(t *testing.T) {
 	}
 }
 
-// testStaticMethods checks that a role with logins, as release 0.4.0 created it, keeps them until it is deleted.
+// testStaticMethods checks that a role with logins keeps them until it is deleted.
 func (db *vaultDatabase) testStaticMethods(t *testing.T, d *vaultDev) {
 	db.createUser(t, "grouped", "NOLOGIN", "keeper")
 	db.want(t, "PUT database/static-roles/app-logins", staticBody("main", "grouped"), 204, "")

@@ -6,16 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/scale"
-	"supercluster/test/testutil/testcli"
-	"supercluster/test/testutil/testdev"
 	"supercluster/test/testutil/wait"
 )
 
@@ -175,46 +171,4 @@ func (d *vaultDev) testSequencesAgainst(t *testing.T, peer vaultEndpoint) {
 	if min(uses[200], uses[403]) < 10 {
 		t.Error("the sequences are too one-sided")
 	}
-}
-
-// Release 0.4.0 issues the tokens. Until its upgrade is finished, the region stores nothing that it would misread.
-func TestVaultLogins_FromLevel7(t *testing.T) {
-	t.Parallel()
-	binary := os.Getenv("LEVEL7_SUPERCLUSTER")
-	if _, err := os.Stat(binary); err != nil {
-		t.Skip("SKIP: LEVEL7_SUPERCLUSTER names no build of release 0.4.0: run `make test-full` in a clone with its whole history")
-	}
-	listeners, addresses, err := testcli.FreeListeners()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	d := &vaultDev{addresses: addresses, vaultEndpoint: newVaultEndpoint(t, "http://"+addresses["vault"], "dev")}
-	old := importOK(procs.GroupFor(t).Start("released", append([]string{binary, "dev", "--data-dir", dir}, listeners...)...))
-	wait.For(t, time.Minute, "release 0.4.0", func() bool { return strings.Contains(old.Output(), "\nready in ") })
-	d.policy(t, "creator", vaultRule("auth/token/create", "update"))
-	d.set(t, "sys/auth/app", `{"type":"approle"}`)
-	d.enableJWT(t, "jwt", nil)
-	token := d.issued(t, "auth/app/login", d.appRole(t, "auth/app/role/a", `{"token_policies":"creator"}`, ""))
-	child := token.issued(t, "auth/token/create", "")
-	old.Stop()
-
-	flags := map[string][]string{"data-dir": {dir}, "upgrade-finish": {"manual"}}
-	for name, address := range addresses {
-		flags[name] = []string{address}
-	}
-	testdev.Start(t, flags)
-	d.client.CloseIdleConnections()
-	const unfinished = "requires feature level 8"
-	wildcard := jsonOf("policy", vaultRule("secret/data/+/db", "deny"))
-	d.want(t, "PUT sys/policies/acl/a", wildcard, 400, unfinished)
-	d.want(t, "PUT auth/jwt/role/ci", `{"allowed_redirect_uris":"https://localhost"}`, 400, unfinished)
-	d.refuses(t, "", "namespace set default --unrestricted-vault-grants", unfinished)
-	d.refuses(t, "", "namespace create other --unrestricted-vault-grants", unfinished)
-	child.want(t, "GET auth/token/lookup-self", "", 200, "")
-	d.set(t, "sys/leases/revoke-prefix/auth/app/", "")
-	token.hasEnded(t)
-	child.hasEnded(t)
-	d.cli(t, "", "upgrade finish")
-	d.set(t, "sys/policies/acl/a", wildcard)
 }

@@ -166,8 +166,7 @@ func (m *Members) Welcome(ctx context.Context, doc *pb.Region, req *pb.JoinReque
 	case revision == 0:
 		return nil, m.refuse(fmt.Sprintf("has expired or was not issued by region %q", m.name(m.self)))
 	case !applies:
-		return nil, fault.New(fault.Unsupported, "the invitation shares tenants, which release 0.3.0 and earlier do not support").
-			WithHint("upgrade the joining region, and run `supercluster federation join`")
+		return nil, fault.New(fault.Invalid, "the invitation shares tenants").WithHint("use it with `supercluster federation join`")
 	}
 	err = m.change(ctx, func(s *setup) error {
 		tenants, err := m.invited(s, stored, revision, doc)

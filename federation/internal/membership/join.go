@@ -48,7 +48,7 @@ func (m *Members) Join(ctx context.Context, req *pb.JoinFederationRequest, w rec
 	inv := req.GetInvitation()
 	if len(inv.GetShare().GetTenants()) == 0 {
 		return nil, fault.New(fault.Invalid, "the invitation shares no tenants").
-			WithHint("create one with `supercluster federation invite`, which release 0.3.0 lacks, or use this one with `supercluster region peer accept`")
+			WithHint("create one with `supercluster federation invite`, or use this one with `supercluster region peer accept`")
 	}
 	application := &pb.MemberApplication{Tenants: map[string]string{}}
 	if err := m.Here.Read(func(r state.Reader) (err error) {
@@ -163,7 +163,7 @@ func (p *plan) addPlacement(t *plannedTenant, in *pb.Placement) error {
 	}
 	if home != p.self && t.members[home] == "" && (t.links[home] == "" || p.s.removed[home]) {
 		return fault.New(fault.Conflict, "the home of prefix %q in namespace %s/%s is region %q, which is not a member", in.GetPrefix(), t.name, namespace, p.regionName(home)).
-			WithHint("have that region join first, after an upgrade if it runs release 0.3.0, or give its records another home")
+			WithHint("have that region join first, or give its records another home")
 	}
 	if t.want[namespace] == nil {
 		if in.GetPrefix() != "" {

@@ -128,9 +128,6 @@ func (m *Members) change(ctx context.Context, fn func(s *setup) error) error {
 	switch {
 	case err != nil:
 		return err
-	case s.level < record.LevelRecovery:
-		return fault.New(fault.Unsupported, "sharing tenants requires feature level %d, and region %q has level %d", record.LevelRecovery, m.name(m.self), s.level).
-			WithHint("finish the upgrade of that region")
 	case s.fenced:
 		return fault.New(fault.Unavailable, "region %q is fenced", m.name(m.self)).WithHint("run `supercluster federation status` in that region")
 	}

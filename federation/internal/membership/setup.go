@@ -18,7 +18,6 @@ import (
 
 // setup is a snapshot of this region's federation settings. IDs and UIDs are in hexadecimal.
 type setup struct {
-	level   uint32
 	fenced  bool
 	removed map[string]bool
 	// barred has the regions that no introduction makes peers: the removed ones, and the
@@ -78,16 +77,15 @@ func (m *Members) setup() (s *setup, err error) {
 }
 
 func (m *Members) readSetup(r state.Reader) (*setup, error) {
-	level, levelErr := state.AppliedLevel(r)
 	row, _, rowErr := state.ReadFederation(r)
 	regions, regionsErr := state.Regions(r)
 	own, _, ownErr := state.Get(r, registry.RegionRecordKey(m.Here.Identity.RegionID), 0)
 	channels, channelsErr := state.Channels(r)
 	doc := &pb.Region{}
-	if err := errors.Join(levelErr, rowErr, regionsErr, ownErr, channelsErr, proto.Unmarshal(own.Value, doc)); err != nil {
+	if err := errors.Join(rowErr, regionsErr, ownErr, channelsErr, proto.Unmarshal(own.Value, doc)); err != nil {
 		return nil, err
 	}
-	s, byNumber := &setup{level: level, channels: channels, fenced: row.Fence != record.FenceNone, removed: map[string]bool{}}, map[uint32]*tenant{}
+	s, byNumber := &setup{channels: channels, fenced: row.Fence != record.FenceNone, removed: map[string]bool{}}, map[uint32]*tenant{}
 	s.ofGroup = m.Here.Identity.Group != nil
 	if err := state.Load(r, []record.Kind{record.KindTenant}, func(rec record.Record) error {
 		t, err := tenantOf(&rec)

@@ -20,7 +20,7 @@ func TestProblem_Home(t *testing.T) {
 		"two regions":   {func(p *Peer) { p.Others, p.Island = 0, true }, "home-down", "does not respond", "region adopt eu --dry-run"},
 		"island":        {func(p *Peer) { p.Island = true }, "home-down", "network of this region", "federation links"},
 		"no majority":   {func(p *Peer) { p.CannotCommit, p.Heard = true, fresh }, "home-down", "cannot commit", "region adopt eu"},
-		"older release": {func(p *Peer) { p.Heard, p.Probed = fresh, fresh }, "home-down", "publishes nothing", "doctor --server PEER"},
+		"silent feed":   {func(p *Peer) { p.Heard, p.Probed = fresh, fresh }, "home-down", "publishes nothing", "doctor --server PEER"},
 		"empty":         {func(p *Peer) { p.Rejects, p.Probed = true, fresh }, "home-down", "restarted empty", "region peer invite"},
 		"healing":       {func(p *Peer) { p.Fenced, p.Heard = true, fresh }, "home-down", "is fenced", "federation status --server PEER"},
 		"all links cut": {func(p *Peer) { p.Probed = fresh }, "home-down", "link is cut", "federation links"},

@@ -11,8 +11,7 @@ import (
 )
 
 // A wiped region cannot verify the certificates of its former peers, and anyone can dial its port. So a peer derives the
-// TLS server name from the region's feed key, which no certificate contains. Other dialers, including peers on release
-// 0.4.0, are only reported.
+// TLS server name from the region's feed key, which no certificate contains. Other dialers are only reported.
 
 // joinWithin allows for an inviting region, which dials a moment before the join is complete here.
 const joinWithin = 2 * time.Second

@@ -79,10 +79,7 @@ func (g *Gate) callLeader(ctx context.Context, event byte) (byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, otherPeersWithin)
 	defer cancel()
 	reply, err := g.here.Store.Call(ctx, g.here.Store.Leader(), noderpc.Recovery, []byte{event})
-	switch {
-	case fault.Is(err, fault.Unsupported): // release 0.4.0 or earlier
-		return leaderConfirmed, nil
-	case err != nil || len(reply) != 1 || reply[0] == leaderPending:
+	if err != nil || len(reply) != 1 || reply[0] == leaderPending {
 		return leaderPending, err
 	}
 	_, err = g.here.Store.Linearize(ctx) // this node needs what the leader has learned

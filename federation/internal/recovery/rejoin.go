@@ -172,13 +172,6 @@ func (g *Gate) rejoin(ctx context.Context) error {
 	if err != nil || f.peered || g.awaited(t) != "" {
 		return err
 	}
-	var level uint32
-	if err := g.here.Read(func(r state.Reader) (err error) {
-		level, err = state.AppliedLevel(r)
-		return err
-	}); err != nil || level < record.LevelSurvival { // the lost records may need that level
-		return err
-	}
 	if err := g.cfg.Peers.DescribeSelf(ctx); err != nil { // a region without a document cannot be fenced
 		return err
 	}

@@ -3,22 +3,23 @@ package membership
 import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/upgrade/floor"
 )
 
 // Every member of a tenant must leave the keys of its surviving namespaces to the group. These checks stop a join that cannot.
 
-// checkLevel rejects a region that would keep its own keys and locks in a surviving namespace.
+// checkLevel rejects a region on release 0.5.0 that has not finished its upgrade, if it would keep its own keys and locks
+// in a surviving namespace.
 func (m *Members) checkLevel(tenants []*tenant, doc *pb.Region, application *pb.MemberApplication) error {
-	if application.GetFeatureLevel() >= record.LevelSurvival {
+	if application.GetFeatureLevel() >= floor.Level {
 		return nil
 	}
 	for _, t := range tenants {
 		for _, namespace := range sortedKeys(t.federated) {
 			if m.Peers.IsGroup(idOf(t.federated[namespace].of(""))) {
-				return fault.New(fault.Unsupported, "namespace %s/%s survives the loss of its region, which requires feature level %d in region %q",
-					t.name, namespace, record.LevelSurvival, doc.GetName()).WithHint("upgrade that region, and join again")
+				return fault.New(fault.Unsupported, "namespace %s/%s survives the loss of its region, which region %q does not support yet",
+					t.name, namespace, doc.GetName()).WithHint("run `supercluster upgrade finish` in that region, and join again")
 			}
 		}
 	}
