@@ -119,6 +119,15 @@ func (c *contact) handshakeError(peer [16]byte) error {
 	return nil
 }
 
+// releaseError returns the reason if the link to a peer is refused because of the peer's release, or nil.
+func (c *contact) releaseError(peer [16]byte) error {
+	s, _ := c.f.uplinks.Status(peer)
+	if s.State == link.Refused && link.TooOld(s.Err) {
+		return s.Err
+	}
+	return nil
+}
+
 // RejectingPeers lists the peers that reject this region, as one does that has removed it. Only the
 // leader knows them.
 func (f *Federation) RejectingPeers() (ids [][16]byte) {
@@ -144,6 +153,8 @@ func (c *contact) problems(r state.Reader) (all []*pb.FederationProblem, _ error
 			left = append(left, c.f.peers.Name(p.ID))
 		} else if err := c.handshakeError(p.ID); err != nil {
 			all = append(all, c.rejected(c.f.peers.Name(p.ID), err))
+		} else if err := c.releaseError(p.ID); err != nil {
+			all = append(all, tooOld(c.f.peers.Name(p.ID), err))
 		}
 	}
 	if len(left) > 0 {
@@ -172,6 +183,13 @@ func retired(left []string, peers int) *pb.FederationProblem {
 	return &pb.FederationProblem{
 		Code: "retired", Command: "supercluster backup create --out DIRECTORY",
 		Summary: "this region is retired: all peers have removed it, and its copies are no longer updated; back it up and shut it down",
+	}
+}
+
+func tooOld(peer string, cause error) *pb.FederationProblem {
+	return &pb.FederationProblem{
+		Code: "peer-too-old", Region: peer, Command: "supercluster federation links",
+		Summary: fmt.Sprintf("this region refuses the link to region %q at %v", peer, cause),
 	}
 }
 

@@ -187,7 +187,7 @@ func New(cfg Config) (*Federation, error) {
 	f.requireHosts(&l)
 	f.gate.Observe(&l)
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}
-	l.Accept, l.Join, l.Level, l.Log, l.Meter = f.accept, f.admission.Join, record.FeatureLevel, cfg.Log, cfg.Meter
+	l.Accept, l.Join, l.Log, l.Meter = f.accept, f.admission.Join, cfg.Log, cfg.Meter
 	var err error
 	if f.relays, err = newRelays(f, l); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the federation metrics")

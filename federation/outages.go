@@ -30,6 +30,7 @@ func (f *Federation) observed(all *pb.Reachability, peer [16]byte) outage.Peer {
 	refusal := f.contact.handshakeError(peer)
 	p := outage.Peer{Rejects: link.RejectedByPeer(refusal), Others: len(all.GetRegions()) - 1, Island: all.GetIsland()}
 	p.Untrusted = refusal != nil && !p.Rejects
+	p.TooOld = f.contact.releaseError(peer) != nil
 	if at := slices.IndexFunc(all.GetRegions(), func(r *pb.RegionReach) bool { return r.GetRegionId() == idText(peer) }); at >= 0 {
 		p.RegionReach = all.GetRegions()[at]
 	}

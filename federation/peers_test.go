@@ -5,6 +5,8 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +17,8 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testlog"
+	"supercluster/upgrade/floor"
 )
 
 // withPeers runs a test on three converged regions at the current level. The first is the home of
@@ -217,5 +221,38 @@ func TestPeer_CannotBecomeAGroup(t *testing.T) {
 			t.Error("the peer counts as a group")
 		}
 		b.succeeds(b.fed().Adopter().CheckLeaving(a.id, 0))
+	})
+}
+
+func TestPeer_TooOld(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const steps = "upgrade it to 0.5.0"
+		var log testlog.Buffer
+		w := newWorld(t, 20*time.Millisecond)
+		defer w.close()
+		w.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		a, old, stranger := w.region("alpha"), w.region("beta"), w.region("gamma")
+		w.mesh(a, old)
+		restartAfter(func(s *site) { s.release = floor.Level - 1 }, old, stranger)
+
+		time.Sleep(3 * time.Minute) // virtual
+		if !a.hasProblem("peer-too-old", "beta") {
+			t.Errorf("the new region reports %v", a.status().GetProblems())
+		}
+		if s, _ := old.fed().uplinks.Status(a.id); !strings.Contains(fmt.Sprint(s.Err), steps) {
+			t.Errorf("the link of the old region has the error %v", s.Err)
+		}
+		logged := regexp.MustCompile(`rejected a connection.* error="a region on release`).FindAllString(log.String(), -1)
+		if len(logged) != 1 {
+			t.Errorf("want the refusal in the log once, got %q", logged)
+		}
+		for name, err := range map[string]error{"old": stranger.joins(invite(t, a)), "new": a.joins(invite(t, stranger))} {
+			if f, ok := fault.As(err); !ok || f.Kind != fault.Unsupported || !strings.Contains(f.Message, steps) {
+				t.Errorf("the %s region joins: %v", name, err)
+			}
+		}
+
+		restartAfter(func(s *site) { s.release = floor.Level }, old)
+		w.until(time.Minute, "the link returns", func() bool { return len(a.fed().uplinks.Up()) == 1 })
 	})
 }

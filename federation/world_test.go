@@ -141,6 +141,7 @@ type site struct {
 	// hosts makes its nodes start as with federation.host-group, wiped as in a region of dev that has had peers, and old with an old identity.
 	hosts, wiped, old bool
 	directSnapshots   bool
+	release           uint32    // feature level that its links announce; 0 for that of this binary
 	group             *pb.Group // set if it describes itself as a group
 	shared            []string  // addresses of the region, when copies of it live
 }
@@ -246,7 +247,7 @@ func (me *server) run() {
 		},
 		Link: link.Config{
 			Server: peers, Client: func([16]byte) (*tls.Config, error) { return peers, nil }, Identify: w.identify, JoinTLS: first,
-			Limits: w.limits,
+			Limits: w.limits, Level: s.release,
 		},
 	})
 	if err != nil {

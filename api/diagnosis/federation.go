@@ -51,7 +51,7 @@ func addProblem(c *Check, p *pb.FederationProblem, advice string) {
 }
 
 // outageCodes are the problems that explain why a peer is silent or its link is down.
-var outageCodes = []string{"home-down", "peer-down", "link-down", "region-taken-over", "peer-rejects", "peer-keys"}
+var outageCodes = []string{"home-down", "peer-down", "link-down", "region-taken-over", "peer-rejects", "peer-keys", "peer-too-old"}
 
 // adviceFor returns the next command for a peer whose outage the server has explained, or else fallback.
 func (s *Survey) adviceFor(region, fallback string) string {

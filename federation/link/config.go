@@ -12,6 +12,7 @@ import (
 
 	"supercluster/federation/link/protocol"
 	"supercluster/internal/base/fault"
+	"supercluster/region/record"
 )
 
 // PeerID identifies a server of a region.
@@ -69,7 +70,7 @@ type Config struct {
 	// learns at once that the connection is gone, instead of after Limits.Idle. It must be secret. Zero stands for a random
 	// key.
 	ResetKey [32]byte
-	// Level is the feature level of this server.
+	// Level is the feature level of this server. Zero stands for that of this binary.
 	Level  uint32
 	Limits Limits
 
@@ -124,6 +125,9 @@ func (c *Config) fill() error {
 	}
 	if c.versions == (protocol.Versions{}) {
 		c.versions = protocol.Versions{Min: protocol.MinVersion, Max: protocol.MaxVersion}
+	}
+	if c.Level == 0 {
+		c.Level = record.FeatureLevel
 	}
 	if c.lookup == nil {
 		c.lookup = net.DefaultResolver.LookupIPAddr

@@ -7,7 +7,8 @@
 // may send in total (credit).
 //
 // A connection uses mutual TLS 1.3, without 0-RTT and without session resumption. On its first stream each end sends a
-// hello with its protocol versions, feature level and limits. After that, either end opens streams. A stream has one class.
+// hello with its protocol versions, feature level and limits. A peer whose level is below floor.Level is refused. After
+// that, either end opens streams. A stream has one class.
 // Each class has streams of its own, so that bulk data never blocks control messages, and the more urgent class is sent
 // first. A message is sent in frames of at most 1 MiB, several if it is larger. A frame is sent immediately, without
 // waiting for more data to fill it.

@@ -8,8 +8,10 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/quic-go/quic-go"
+	"golang.org/x/time/rate"
 
 	"supercluster/federation/link/protocol"
 	"supercluster/internal/base/fault"
@@ -22,6 +24,8 @@ type Endpoint struct {
 	codec     *protocol.Codec
 	metrics   *metrics
 	admission *admission
+
+	warnTooOld rate.Sometimes
 
 	ready     chan struct{} // closed when transport can dial
 	transport *quic.Transport
@@ -67,7 +71,7 @@ func newEndpoint(cfg Config, socket net.PacketConn) (*Endpoint, error) {
 	}
 	e := &Endpoint{
 		cfg: cfg, socket: socket, codec: cd, admission: newAdmission(cfg.Limits),
-		ready: make(chan struct{}), conns: map[*Conn]struct{}{},
+		ready: make(chan struct{}), conns: map[*Conn]struct{}{}, warnTooOld: rate.Sometimes{Interval: time.Hour},
 	}
 	e.running, e.endRunning = context.WithCancel(context.Background())
 	e.metrics, err = newMetrics(cfg.Meter, e)
@@ -205,7 +209,7 @@ func (e *Endpoint) serve(ctx context.Context, raw *quic.Conn) {
 	if err != nil {
 		c.Close(err)
 		e.metrics.refuse(fault.KindOf(err))
-		e.cfg.Log.Warn("rejected a connection on the federation port", "remote", raw.RemoteAddr().String(), "error", err)
+		e.logRejection(raw.RemoteAddr(), err)
 		e.finish(c)
 		return
 	}
@@ -228,6 +232,18 @@ func (e *Endpoint) serve(ctx context.Context, raw *quic.Conn) {
 		e.cfg.Log.Info("connection from a peer closed", "peer", c.peer.String(), "error", err)
 	}
 	e.finish(c)
+}
+
+// logRejection logs a failed handshake. A peer that is too old redials until it is upgraded, so that is logged rarely.
+func (e *Endpoint) logRejection(remote net.Addr, err error) {
+	warn := func() {
+		e.cfg.Log.Warn("rejected a connection on the federation port", "remote", remote.String(), "error", err)
+	}
+	if TooOld(err) {
+		e.warnTooOld.Do(warn)
+	} else {
+		warn()
+	}
 }
 
 func (e *Endpoint) newConn(raw *quic.Conn, dialed bool) *Conn {

@@ -110,6 +110,9 @@ func DeniedByPeer(err error) bool {
 	return RejectedByPeer(err) || ok && (f.Kind == fault.Denied || f.Kind == fault.Unauthenticated) && f.Reason == fault.ClosedByPeer
 }
 
+// TooOld reports whether an error means that this end refuses the peer because of its release.
+func TooOld(err error) bool { return fault.ReasonOf(err) == fault.PeerTooOld }
+
 // ListenFault explains why a UDP port could not be opened.
 func ListenFault(address string, err error) error {
 	switch {

@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"encoding/hex"
+	"io"
 	"time"
 
 	"github.com/quic-go/quic-go"
@@ -44,7 +45,23 @@ func (c *Conn) serverHandshake(ctx context.Context) error {
 	if err != nil {
 		return asFault(err)
 	}
-	return c.exchangeHellos(ctx, raw)
+	err = c.exchangeHellos(ctx, raw)
+	if c.joining && TooOld(err) {
+		c.awaitRequest(ctx)
+	}
+	return err
+}
+
+// awaitRequest waits until a joining peer has begun to send its request. A release that is too old shows the reason for a
+// refusal only if it arrives after that. Otherwise it reports that no server has responded.
+func (c *Conn) awaitRequest(ctx context.Context) {
+	raw, err := c.raw.AcceptStream(ctx)
+	if err != nil {
+		return
+	}
+	deadline, _ := ctx.Deadline()
+	_ = raw.SetReadDeadline(deadline)
+	_, _ = io.ReadFull(raw, make([]byte, 2)) // the class of the stream, and the first byte of a frame
 }
 
 // identify reads the peer's identity from its certificate.

@@ -17,6 +17,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/test/testutil/bubble"
 	"supercluster/test/testutil/testca"
+	"supercluster/upgrade/floor"
 )
 
 // refuse dials a server once. It returns the error that the dialing end sees, and whether the server called Accept.
@@ -101,7 +102,7 @@ func TestDial_NewerPeer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		first := true
 		_, a, b, end := pair(t, 20*time.Millisecond, func(c *Config) {
-			c.Level = 4
+			c.Level = floor.Level
 			if first {
 				c.versions, c.Level = protocol.Versions{Min: 1, Max: 9}, 12
 			}
@@ -109,7 +110,7 @@ func TestDial_NewerPeer(t *testing.T) {
 		})
 		defer end()
 		for _, c := range []*Conn{a, b} {
-			if p := c.Peer(); p.Version != 1 || p.Level != 4 {
+			if p := c.Peer(); p.Version != 1 || p.Level != floor.Level {
 				t.Errorf("agreed on version %d, level %d", p.Version, p.Level)
 			}
 		}

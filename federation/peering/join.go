@@ -343,8 +343,8 @@ func (a *Admission) knock(ctx context.Context, region [16]byte, inv *pb.Invitati
 		if err == nil {
 			return response, nil
 		}
-		if last = err; reached {
-			return nil, err // it was heard and refused: another server of the region says the same
+		if last = err; reached || link.TooOld(err) {
+			return nil, err // it was refused: another server of the region says the same
 		}
 	}
 	return nil, fault.Wrap(fault.Unavailable, last, "no server of the inviting region responded at %v", inv.GetAddresses()).

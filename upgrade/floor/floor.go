@@ -40,8 +40,9 @@ func CheckPeer(level uint32) error {
 	if level >= Level {
 		return nil
 	}
-	return fault.New(fault.Unsupported, "a server of release %s cannot federate with releases after %s: upgrade its region to %s",
-		release(level), release(Level), path(level)).WithHint(guide)
+	return fault.New(fault.Unsupported, "a region on release %s cannot federate with releases after %s: upgrade it to %s, "+
+		"and run `supercluster upgrade finish` there", release(level), release(Level), path(level)).
+		WithHint(guide).WithReason(fault.PeerTooOld, nil)
 }
 
 // CheckMember returns an error if a running member of this region, which has reported the given level, is too old to

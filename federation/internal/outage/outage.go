@@ -25,6 +25,8 @@ type Peer struct {
 	*pb.RegionReach
 	// Rejects is set if the peer rejects this region's certificate, and Untrusted in the opposite case.
 	Rejects, Untrusted bool
+	// TooOld is set if this region refuses the link because of the peer's release.
+	TooOld bool
 	// Others is the number of further peers, and Island is set if no peer is reachable.
 	Others int
 	Island bool
@@ -45,6 +47,8 @@ func (p Peer) Explain() (text, command string) {
 	name, adopt := p.GetRegion(), p.adoptCommand()
 	cause, remedy, command := "does not respond", "start its servers", adopt
 	switch {
+	case p.TooOld:
+		return fmt.Sprintf("region %s is running, but its release is too old for a link; upgrade it", name), showLinks
 	case p.GetCannotCommit():
 		cause, remedy = "cannot commit: it has lost the majority of its servers, or its disk is stalled", "repair its servers"
 	case p.GetFenced():
@@ -79,7 +83,7 @@ func (p Peer) adoptCommand() string {
 // Problem describes the peer, or returns nil if it works. home is set if it is the home of a placement,
 // and successor names a region that has taken it over while it was silent.
 func (p Peer) Problem(home bool, successor string) *pb.FederationProblem {
-	name, refused := p.GetRegion(), p.Rejects || p.Untrusted // the latter have their own problems
+	name, refused := p.GetRegion(), p.Rejects || p.Untrusted || p.TooOld // the latter have their own problems
 	problem := func(code, command, summary string) *pb.FederationProblem {
 		return &pb.FederationProblem{Code: code, Region: name, Command: command, Summary: summary}
 	}

@@ -22,6 +22,7 @@ func TestProblem_Home(t *testing.T) {
 		"no majority":   {func(p *Peer) { p.CannotCommit, p.Heard = true, fresh }, "home-down", "cannot commit", "region adopt eu"},
 		"silent feed":   {func(p *Peer) { p.Heard, p.Probed = fresh, fresh }, "home-down", "publishes nothing", "doctor --server PEER"},
 		"empty":         {func(p *Peer) { p.Rejects, p.Probed = true, fresh }, "home-down", "restarted empty", "region peer invite"},
+		"too old":       {func(p *Peer) { p.TooOld = true }, "home-down", "upgrade it", "federation links"},
 		"healing":       {func(p *Peer) { p.Fenced, p.Heard = true, fresh }, "home-down", "is fenced", "federation status --server PEER"},
 		"all links cut": {func(p *Peer) { p.Probed = fresh }, "home-down", "link is cut", "federation links"},
 		"relayed":       {func(p *Peer) { p.Feed = fresh }, "link-down", "other regions relay", "federation links"},

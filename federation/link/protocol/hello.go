@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"supercluster/internal/base/fault"
+	"supercluster/upgrade/floor"
 )
 
 // The protocol versions that this release supports. Two ends use the highest version that both support, so that regions can
@@ -171,5 +172,5 @@ func Negotiate(own, peer Hello, region [16]byte) (Negotiated, error) {
 		return t, fault.New(fault.Invalid, "the peer's limits of %d bytes per frame and %d bytes per message are too small",
 			peer.MaxFrame, peer.MaxMessage)
 	}
-	return t, nil
+	return t, floor.CheckPeer(peer.Level)
 }

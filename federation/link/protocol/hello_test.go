@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
+	"supercluster/upgrade/floor"
 )
 
 // Region ids.
@@ -15,15 +16,15 @@ var (
 )
 
 func testHello(lowest, highest uint16) Hello {
-	return Hello{Versions: Versions{lowest, highest}, Level: 7, MaxFrame: 1 << 20, MaxMessage: 8 << 20, Region: west}
+	return Hello{Versions: Versions{lowest, highest}, Level: floor.Level + 1, MaxFrame: 1 << 20, MaxMessage: 8 << 20, Region: west}
 }
 
 func TestHello_Negotiate(t *testing.T) {
 	small := testHello(1, 1)
 	small.MaxFrame = 1
 	none := Hello{Region: west}
-	lowLevel := testHello(1, 1)
-	lowLevel.Level = 3
+	lowLevel, belowFloor := testHello(1, 1), testHello(1, 1)
+	lowLevel.Level, belowFloor.Level = floor.Level, floor.Level-1
 	for _, tt := range []struct {
 		name      string
 		own, peer Hello
@@ -35,6 +36,7 @@ func TestHello_Negotiate(t *testing.T) {
 		{"newer peer", testHello(1, 2), testHello(1, 9), west, 2, 0},
 		{"older peer", testHello(2, 4), testHello(1, 3), west, 3, 0},
 		{"lower level", testHello(1, 1), lowLevel, west, 1, 0},
+		{"level below the floor", testHello(1, 1), belowFloor, west, 0, fault.Unsupported},
 		{"peer too new", testHello(1, 2), testHello(3, 4), west, 0, fault.Unsupported},
 		{"peer too old", testHello(3, 4), testHello(1, 2), west, 0, fault.Unsupported},
 		{"no range", testHello(1, 2), testHello(4, 2), west, 0, fault.Invalid},

@@ -24,6 +24,7 @@ const (
 	ProxyNeedsLeader  Reason = "proxy-needs-leader"
 	NotMember         Reason = "not-member"
 	ClosedByPeer      Reason = "closed-by-peer"
+	PeerTooOld        Reason = "peer-too-old"
 	TLSFailed         Reason = "tls-failed"
 	PlaintextRejected Reason = "plaintext-rejected"
 	MisspelledFlag    Reason = "misspelled-flag"
@@ -60,6 +61,7 @@ func Reasons() []ReasonDoc {
 		{ProxyNeedsLeader, false, "A server without a leader has disconnected a built-in proxy, which then tries the other servers."},
 		{NotMember, false, "A node has rejected a connection from a node that is not a member of its region."},
 		{ClosedByPeer, false, "Another region has closed the federation link, and has said why."},
+		{PeerTooOld, false, "Another region runs a release that is too old for a federation link."},
 		{TLSFailed, false, "The client's TLS handshake with the server failed."},
 		{PlaintextRejected, false, "The client connected without TLS to a port that expects TLS or another protocol."},
 		{MisspelledFlag, false, "A command does not have the flag, but has one with a similar name."},
