@@ -9,6 +9,7 @@ import (
 	"supercluster/federation/channels"
 	"supercluster/federation/placement"
 	"supercluster/internal/base/fault"
+	"supercluster/region/record"
 )
 
 // lead runs term each time this node becomes the leader, until ctx ends.
@@ -111,6 +112,11 @@ func (f *Federation) duty(ctx context.Context) error {
 	return f.channels.Trim(ctx)
 }
 
+// RewriteOwnDocument stores the document of this region again, which also updates the audiences of its channels.
+func (f *Federation) RewriteOwnDocument(ctx context.Context, w record.Writer) error {
+	return f.peers.RewriteSelf(ctx, w)
+}
+
 // peerDuty does the duties that a region has only while it has peers.
 func (f *Federation) peerDuty(ctx context.Context) error {
 	if err := f.peers.DescribeSelf(ctx); err != nil {
@@ -120,9 +126,6 @@ func (f *Federation) peerDuty(ctx context.Context) error {
 		return err
 	}
 	if err := f.channels.FollowTenants(ctx); err != nil {
-		return err
-	}
-	if err := f.peers.RestrictAudiences(ctx); err != nil {
 		return err
 	}
 	if err := f.peers.KeepJoinedNames(ctx); err != nil { // before Adopt replaces the names

@@ -23,8 +23,10 @@ type pendingAPI struct {
 	// server can be used when assembled is closed.
 	server    *server.Server
 	assembled chan struct{}
-	// serving is closed when the ports of the server are open.
+	// serving is closed when the ports of the server are open, and every method is served.
 	serving chan struct{}
+	// running is set once the ports are open. The parts that use it start one after the other.
+	running *runningAPI
 }
 
 // after delays a part until the server has been created.
@@ -35,6 +37,38 @@ func (a *pendingAPI) after(run func(context.Context) error) func(context.Context
 		}
 		return run(ctx)
 	}
+}
+
+// runningAPI is the server while it listens.
+type runningAPI struct {
+	stop  context.CancelFunc
+	ended chan struct{}
+	err   error // valid once ended is closed
+}
+
+// listen opens the ports of the native API, unless they are open already.
+func (a *pendingAPI) listen(ctx context.Context, l *listeners) error {
+	if a.running != nil {
+		return nil
+	}
+	if err := reopen(ctx, l.nativePorts()); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	r := &runningAPI{stop: stop, ended: make(chan struct{})}
+	a.running = r
+	go func() {
+		defer close(r.ended)
+		r.err = a.server.Run(ctx, l.grpc, l.http)
+	}()
+	return nil
+}
+
+// until stops the server when ctx ends, and waits for it.
+func (r *runningAPI) until(ctx context.Context) error {
+	defer context.AfterFunc(ctx, r.stop)()
+	<-r.ended
+	return r.err
 }
 
 // handler turns a method of the server into a node RPC. A call waits until the server has been created.
@@ -86,7 +120,7 @@ func (a *pendingAPI) assemble(ctx context.Context, cfg server.Config) (err error
 func newAPIAssembly(e env, api *pendingAPI) feature {
 	c := e.config
 	cfg := server.Config{
-		RegionName: c.Region, Node: c.Node, Version: e.version, Dev: e.dev, Queue: e.gated, Observed: e.observed,
+		RegionName: c.Region, Node: c.Node, Version: e.version, Dev: e.dev, Queue: e.gated, Observed: e.observed, Open: api.serving,
 		Limits: server.Limits{Limits: core.Limits{
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),
 			Watches: c.Limits.Watches,
@@ -112,11 +146,14 @@ func newAPIListeners(p *process, api *pendingAPI, ring *keyring.Ring) feature {
 	sealed := func(ctx context.Context) bool { return ring.Status(ctx).Sealed != nil }
 	return feature{parts: []lifecycle.Part{
 		{Name: "api", Ready: api.serving, Run: api.after(func(ctx context.Context) error {
-			if err := p.listeners.reopen(ctx); err != nil {
+			if err := reopen(ctx, p.listeners.compatPorts()); err != nil {
+				return err
+			}
+			if err := api.listen(ctx, &p.listeners); err != nil {
 				return err
 			}
 			close(api.serving)
-			return api.server.Run(ctx, p.listeners.grpc, p.listeners.http)
+			return api.running.until(ctx)
 		})},
 		p.compatPart(vaultAPI, func(ctx context.Context, l net.Listener) error { return api.server.RunVault(ctx, l, sealed) }),
 		p.compatPart(etcdAPI, func(ctx context.Context, l net.Listener) error { return api.server.RunEtcd(ctx, l) }),

@@ -325,16 +325,13 @@ func (d *devRegions) markFederated() (err error) {
 	return err
 }
 
-// joinDevRegion joins a region, after waiting for both to raise their feature level.
+// joinDevRegion makes a region a member of the default tenant.
 func joinDevRegion(ctx context.Context, inviter, p *devmode.Node) error {
-	for {
-		w := record.Writer{Time: time.Now().UnixNano(), Actor: "dev"}
-		invited, err := inviter.Federation.Admin().InviteMember(ctx, &pb.InviteMemberRequest{Tenants: []string{registry.DefaultTenant}}, w)
-		if err == nil {
-			_, err = p.Federation.Admin().JoinFederation(ctx, &pb.JoinFederationRequest{Invitation: invited.GetInvitation()}, w)
-		}
-		if !fault.Is(err, fault.Unsupported) || !lifecycle.Sleep(ctx, 50*time.Millisecond) {
-			return err
-		}
+	w := record.Writer{Time: time.Now().UnixNano(), Actor: "dev"}
+	invited, err := inviter.Federation.Admin().InviteMember(ctx, &pb.InviteMemberRequest{Tenants: []string{registry.DefaultTenant}}, w)
+	if err != nil {
+		return err
 	}
+	_, err = p.Federation.Admin().JoinFederation(ctx, &pb.JoinFederationRequest{Invitation: invited.GetInvitation()}, w)
+	return err
 }

@@ -40,6 +40,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	runner, stagedRollouts := newRollouts(e, proxies, later)
 	host, hosting := newGroupHost(e, peers, runner, keys, groupServices(e, checker, auditLog, api), api)
 	sender, sharedAccess := newSharedAccess(e, peers, host)
+	engines, rotating := newSecretRotation(e, keys, replicas, checker, auditLog)
 	*later = late{ring: keys.ring, xds: proxies, drains: controller, federation: peers, sharing: sender, replicas: replicas, group: host}
 
 	features := []feature{
@@ -52,8 +53,9 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		task("join progress", e.showProgress),
 		newRecall(p, peers), // before the storage, which waits for it
 		storage,
+		auditing,         // before everything that records entries
+		newFloor(e, api), // everything below can rely on the feature level of the previous release
 		task("region name", regionNameCheck{p.config, p.identity, e.region, peers}.run),
-		auditing, // before everything that records entries
 		keyRing,
 		meshCA,
 		newKeyMaintenance(e, keys),
@@ -62,7 +64,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		newSecretExpiry(e, keys.store),
 		newOverrides(e),
 		task("virtual addresses", readdress.Task{Region: e.region, Views: e.live, Log: p.telemetry.Log()}.Run),
-		newSecretRotation(e, keys, replicas, checker, auditLog),
+		rotating,
 		newAuthentication(e, peers, api, later),
 		newDiscovery(e, keys.store, checker, auditLog),
 		dnsServer,
@@ -84,6 +86,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		sharedAccess,
 		secretReplication,
 		newRetirement(e, peers, keys, auditLog, api, later),
+		newUpgradeSteps(e, engines, peers),
 		newSystemdStatus(e),
 	}
 	return features, &devmode.Node{

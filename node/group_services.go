@@ -39,10 +39,11 @@ func groupServices(host env, checker *health.Runner, auditLog *audit.Log, api *p
 	return func(b group.Base) (out group.Services, err error) {
 		e := env{process: host.process, region: b.Store, live: b.Views, host: &host}
 		keys := encryption{b.Ring, b.Secrets, b.Ring.Envelope()}
+		_, rotating := newSecretRotation(e, keys, nil, checker, auditLog)
 		features := []feature{
 			newGroupAuditRebuild(e, auditLog),
 			newSecretExpiry(e, keys.store),
-			newSecretRotation(e, keys, nil, checker, auditLog),
+			rotating,
 			newACME(e, keys.envelope, checker, b.Serves),
 			{rpcs: rpcs{noderpc.Applied: api.handler((*server.Server).HandleApplied)}}, // ACME counts the proxies of all members
 			task("token sweep", func(ctx context.Context) error {

@@ -37,8 +37,11 @@ type apiPort struct {
 	key, flag string
 }
 
-func (l *listeners) apiPorts() []apiPort {
-	ports := []apiPort{{&l.http, "listen.http", "--http"}, {&l.grpc, "listen.grpc", "--grpc"}}
+func (l *listeners) nativePorts() []apiPort {
+	return []apiPort{{&l.http, "listen.http", "--http"}, {&l.grpc, "listen.grpc", "--grpc"}}
+}
+
+func (l *listeners) compatPorts() (ports []apiPort) {
 	for i, api := range compatAPIs {
 		if l.compat[i] != nil && !l.keepCompat[i] {
 			ports = append(ports, apiPort{&l.compat[i], "listen." + api.flag, "--" + api.flag})
@@ -54,15 +57,15 @@ func (l *listeners) all() []net.Listener {
 
 // release closes the ports of the API until reopen.
 func (l *listeners) release() (err error) {
-	for _, one := range l.apiPorts() {
+	for _, one := range append(l.nativePorts(), l.compatPorts()...) {
 		err = errors.Join(err, (*one.at).Close())
 	}
 	return err
 }
 
-// reopen opens the ports of the API where they were.
-func (l *listeners) reopen(ctx context.Context) (err error) {
-	for _, one := range l.apiPorts() {
+// reopen opens some ports of the API where they were.
+func reopen(ctx context.Context, ports []apiPort) (err error) {
+	for _, one := range ports {
 		addr := (*one.at).Addr().String()
 		if *one.at, err = lifecycle.Listen(ctx, addr); err != nil {
 			return portFault(err, one.key, one.flag, addr)

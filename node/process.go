@@ -92,7 +92,7 @@ func assemble(p *process) (parts []lifecycle.Part, err error) {
 			return nil, f.err
 		}
 		for method, handler := range f.rpcs {
-			n.Region.Handle(method, handler)
+			n.Region.Handle(method, unlessHeld(n.Region, handler))
 		}
 		parts = append(parts, f.parts...)
 	}

@@ -17,7 +17,9 @@ import (
 
 // newSecretRotation rotates secrets, and drops the database logins whose leases have ended. The latter also runs on nodes
 // without a Vault listener, because any node can be the leader.
-func newSecretRotation(e env, keys encryption, replicas *replica.Runner, checker *health.Runner, auditLog *audit.Log) feature {
+func newSecretRotation(
+	e env, keys encryption, replicas *replica.Runner, checker *health.Runner, auditLog *audit.Log,
+) (*vaultengines.Engines, feature) {
 	runner, err := rotation.New(rotation.Config{
 		Region: e.region, View: e.live.View, Store: keys.store, Copies: replicas,
 		Audit: func(ctx context.Context, event rotation.Event) error {
@@ -37,12 +39,10 @@ func newSecretRotation(e env, keys encryption, replicas *replica.Runner, checker
 			}
 		},
 	}
-	recordMounts := func(ctx context.Context) error { return engines.RecordMounts(ctx, e.region.Leads, e.log("secrets")) }
-	return feature{
+	return engines, feature{
 		parts: []lifecycle.Part{
 			{Name: "secret rotation", Run: runner.Run},
 			{Name: "database leases", Run: reaper.Run},
-			{Name: "mounts of secrets", Run: recordMounts},
 		},
 		rpcs: rpcs{rotation.Method: runner.Handle},
 		api:  func(c *server.Config) { c.SecretParts.Rotation, c.SecretParts.Engines = runner, engines },

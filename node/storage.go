@@ -28,7 +28,6 @@ func newStorage(p *process, later *late) (env, feature) {
 	cfg.CurrentKeyID = func() string { return later.ring.JoinKeyID() }
 	if p.refounds() {
 		cfg.Refound = func() error { return p.mayRefound(later.federation) }
-		cfg.ManualFinish = false // the region has had the level that rejoining needs
 	}
 	cfg.Log, cfg.Meter = p.log("region"), p.meter("region")
 	r, err := region.New(cfg)
@@ -50,7 +49,7 @@ func newStorage(p *process, later *late) (env, feature) {
 	})
 	return e, feature{
 		parts: []lifecycle.Part{
-			{Name: "region", Run: r.Run, Ready: r.Ready(), StopWithin: election.Of(r).Extend(15*time.Second, 4)},
+			{Name: "region", Run: r.Run, Ready: r.CaughtUp(), StopWithin: election.Of(r).Extend(15*time.Second, 4)},
 			{Name: "live view", Run: e.live.Run, Ready: e.live.Ready()},
 			{Name: "timeline", Run: recorder.Run, Ready: recorder.Ready()},
 		},

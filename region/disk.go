@@ -20,7 +20,7 @@ const lastResort = 16
 // watchDisk raises the region's alarm while this node's disk is low, and clears it. It ends with an error when the
 // disk is nearly full.
 func (r *Region) watchDisk(ctx context.Context, p *parts) error {
-	if !lifecycle.Await(ctx, r.ready) {
+	if !lifecycle.Await(ctx, r.caughtUp) {
 		return nil
 	}
 	if disk, err := p.disk(); err == nil && nearlyFull(disk) {

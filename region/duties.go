@@ -13,6 +13,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
+	"supercluster/upgrade/floor"
 )
 
 // Pace of the background work. Each of it is bounded and can be missed: it is done again.
@@ -54,12 +55,16 @@ func (r *Region) arrive(ctx context.Context, p *parts) error {
 	if err := r.learnHistory(ctx, p, false); err != nil || ctx.Err() != nil {
 		return err
 	}
+	if err := r.awaitFloor(ctx, p); err != nil {
+		return err
+	}
 	r.passLostRevisions(ctx, p, false)
 	if ctx.Err() != nil {
 		return nil
 	}
 	r.check.announce(ctx)
 	close(r.ready)
+	r.closeCaughtUp()
 	r.log.Info("node is ready", "region", r.cfg.Region, "node", r.cfg.Node, "replica", p.folder.Replica())
 	r.again(ctx, "writing this node's record", func(ctx context.Context) error { return r.writeNode(ctx, p) })
 	if err := r.learnHistory(ctx, p, true); err != nil {
@@ -69,8 +74,8 @@ func (r *Region) arrive(ctx context.Context, p *parts) error {
 	return nil
 }
 
-// learnRegion waits until the state has the region's id; false when ctx ends first. Whoever sees none proposes one,
-// and the first wins.
+// learnRegion waits until the state has the region's id; false when ctx ends first. Whoever sees none raises the level of
+// the new region and proposes an id, and the first wins.
 func (r *Region) learnRegion(ctx context.Context, p *parts) (id [16]byte, ok bool) {
 	ok = r.again(ctx, "catching up with the region", func(ctx context.Context) error {
 		if err := p.node.Linearize(ctx); err != nil {
@@ -83,6 +88,9 @@ func (r *Region) learnRegion(ctx context.Context, p *parts) (id [16]byte, ok boo
 		id = sum.RegionID
 		if id != [16]byte{} {
 			return nil
+		}
+		if err := p.raise(ctx, floor.Level); err != nil {
+			return err
 		}
 		if err := r.proposeIdentity(ctx, p); err != nil {
 			return err

@@ -40,7 +40,7 @@ func (r *Region) Changed() <-chan struct{} {
 	if p := r.parts.Load(); p != nil {
 		return p.store.Changed()
 	}
-	return r.ready
+	return r.caughtUp
 }
 
 // Busy reports whether the store has much to do with the disk: bulk work makes room for other writers then.
@@ -53,7 +53,7 @@ func (r *Region) Busy() bool {
 func (r *Region) Leads() (bool, <-chan struct{}) {
 	p := r.parts.Load()
 	if p == nil {
-		return false, r.ready
+		return false, r.caughtUp
 	}
 	leader, changed := p.node.Leader()
 	return leader.Replica == p.folder.Replica(), changed

@@ -48,7 +48,7 @@ func (c *historyCheck) describe() roster.History {
 
 func (c *historyCheck) wasReady() bool {
 	select {
-	case <-c.r.ready:
+	case <-c.r.caughtUp:
 		return true
 	default:
 		return false

@@ -60,7 +60,7 @@ func (r *Region) reign(ctx context.Context, p *parts, term uint64) {
 	var changing sync.WaitGroup
 	defer changing.Wait()
 	changing.Go(func() { r.members.lead(ctx, p) })
-	changing.Go(func() { r.leases.Lead(ctx, term) })
+	changing.Go(func() { r.leadLeases(ctx, term) })
 	if r.cfg.Group != nil {
 		changing.Go(func() { r.placeLeader(ctx, p) })
 	}

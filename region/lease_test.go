@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/test/testutil/wait"
@@ -88,25 +87,4 @@ func leasesOf(t *testing.T, file *bytes.Buffer) (ids []uint64) {
 		t.Fatal(err)
 	}
 	return ids
-}
-
-func TestLeases_RequireLevel6(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, "a")
-	c.levels = map[string]uint32{"a": record.LevelHardened - 1}
-	m := c.start("a", true)
-	c.ready("a")
-	for _, op := range []record.Op{
-		grantOp(1, time.Second), revokeOp(1), attachOp(0), advanceOp(9),
-		{Type: record.OpRenew, Renew: &record.Renew{}},
-		{Type: record.OpCompactKeys, CompactKeys: &record.CompactKeys{}},
-		{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardData, Then: []record.TxnOp{{Type: record.TxnNested, Txn: putOp("a", "1").Txn}}}},
-	} {
-		if _, err := m.Propose(t.Context(), op); !fault.Is(err, fault.Unsupported) {
-			t.Errorf("operation %d: %v", op.Type, err)
-		}
-	}
-	if sum, err := m.parts.Load().store.Summary(); err != nil || sum.Clock.Sequence != 0 || sum.FeatureLevel >= record.LevelHardened {
-		t.Errorf("the state is %+v: %v", sum, err)
-	}
 }

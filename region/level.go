@@ -3,6 +3,7 @@ package region
 import (
 	"context"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"
+	"supercluster/upgrade/floor"
 )
 
 const (
@@ -22,13 +24,13 @@ const (
 	levelWait = time.Second
 )
 
-// levelOf is the feature level of the region. Every version that can be a member applies BaseLevel, whether or not an entry needed it.
-func levelOf(sum *state.Summary) uint32 { return max(sum.FeatureLevel, record.BaseLevel) }
+// levelOf is the feature level of the region. Every release applies floor.Unreported, whether or not an entry needed it.
+func levelOf(sum *state.Summary) uint32 { return max(sum.FeatureLevel, floor.Unreported) }
 
 // allApply refuses what needs a feature level that the region does not have yet: a node below it stops when it meets it in the log, and in
 // the middle of an upgrade two of three may.
 func (p *parts) allApply(need uint32) error {
-	if need <= max(record.BaseLevel, p.reached.Load()) {
+	if need <= max(floor.Unreported, p.reached.Load()) {
 		return nil
 	}
 	sum, err := p.store.Summary()
@@ -80,7 +82,7 @@ func (p *parts) saidLevel(name string, replica uint64) uint32 {
 	if !ok || n.GetReplica() != replica {
 		return 0
 	}
-	return max(n.GetFeatureLevel(), record.BaseLevel)
+	return max(n.GetFeatureLevel(), floor.Unreported)
 }
 
 // tellLevel answers the leader: the level, and whether it is to rise by hand only.
@@ -88,47 +90,68 @@ func (r *Region) tellLevel(context.Context, string, []byte) ([]byte, error) {
 	return append(binary.AppendUvarint(nil, uint64(r.level)), byte(one(r.cfg.ManualFinish))), nil
 }
 
-// askLevel asks a member for its feature level. One that does not know the question is of the version before it.
-func (r *Region) askLevel(ctx context.Context, member string) (_ uint32, manual bool, _ error) {
-	answer, err := r.wire.Call(ctx, member, noderpc.Level, nil)
+// readLevel reads a member's response to noderpc.Level. The first release lacked that method.
+func readLevel(answer []byte, err error) (_ uint32, manual bool, _ error) {
 	if fault.Is(err, fault.Unsupported) {
-		return record.BaseLevel, false, nil
+		return floor.Unreported, false, nil
 	}
 	if err != nil {
 		return 0, false, err
 	}
 	level, n := binary.Uvarint(answer)
-	if n <= 0 || level < uint64(record.BaseLevel) || level > 1<<31 {
-		return 0, false, fault.New(fault.Corrupt, "node %q returned an invalid feature level: % x", member, answer)
+	if n <= 0 || level < uint64(floor.Unreported) || level > 1<<31 {
+		return 0, false, fault.New(fault.Corrupt, "invalid feature level: % x", answer)
 	}
 	return uint32(level), len(answer) > n && answer[n] == 1, nil
 }
 
-// levels are those of all members: what they answer, and of one that is away what it said last. manual: one of them wants the
-// level to rise by hand only.
-func (r *Region) levels(ctx context.Context, p *parts) (levels map[string]uint32, manual bool) {
+// memberLevels has the feature levels of the members' versions, by name.
+type memberLevels struct {
+	// running has the members that have responded. all adds what the others recorded at their last start, or 0.
+	running, all map[string]uint32
+	// manual is set if a member lets the level rise only at an operator's request.
+	manual bool
+}
+
+// below lists the members that do not support a level, by name.
+func (m memberLevels) below(level uint32) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.all)), func(name string) bool { return m.all[name] >= level })
+}
+
+// askLevels asks some members for their levels, at the same time.
+func (r *Region) askLevels(ctx context.Context, names []string, ask func(context.Context, string) ([]byte, error)) memberLevels {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout().Extend(levelWait, 1))
 	defer cancel()
-	levels = map[string]uint32{}
-	for name, replica := range p.folder.Members() {
-		levels[name] = p.saidLevel(name, replica)
-	}
+	known := memberLevels{running: map[string]uint32{}}
 	var mu sync.Mutex
 	var asked sync.WaitGroup
-	for _, name := range append(r.wire.Reachable(), r.cfg.Node) {
+	for _, name := range names {
 		asked.Go(func() {
-			level, byHand, err := r.askLevel(ctx, name)
+			level, manual, err := readLevel(ask(ctx, name))
 			if err != nil {
 				r.log.Debug("a node did not report its feature level", "node", name, "error", err)
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			levels[name], manual = level, manual || byHand
+			known.running[name], known.manual = level, known.manual || manual
 		})
 	}
 	asked.Wait()
-	return levels, manual
+	return known
+}
+
+// levels returns the levels of all members.
+func (r *Region) levels(ctx context.Context, p *parts) memberLevels {
+	known := r.askLevels(ctx, append(r.wire.Reachable(), r.cfg.Node), func(ctx context.Context, name string) ([]byte, error) {
+		return r.wire.Call(ctx, name, noderpc.Level, nil)
+	})
+	known.all = map[string]uint32{}
+	for name, replica := range p.folder.Members() {
+		known.all[name] = p.saidLevel(name, replica)
+	}
+	maps.Copy(known.all, known.running)
+	return known
 }
 
 // raising is the leader's work on the feature level.
@@ -149,24 +172,16 @@ func (a *raising) step(ctx context.Context) (done bool) {
 	if has >= a.r.level {
 		return true
 	}
-	lowest := a.r.level
-	var behind []string
-	levels, manual := a.r.levels(ctx, a.p)
-	for name, level := range levels {
-		lowest = min(lowest, level)
-		if level <= has {
-			behind = append(behind, name)
-		}
-	}
-	if len(behind) > 0 {
-		slices.Sort(behind)
+	known := a.r.levels(ctx, a.p)
+	lowest := slices.Min(slices.Collect(maps.Values(known.all)))
+	if behind := known.below(max(has+1, floor.Level)); len(behind) > 0 {
 		if names := strings.Join(behind, ", "); names != a.said && ctx.Err() == nil {
 			a.said = names
 			a.r.log.Info("feature level unchanged: not every node supports the next level", "level", has, "next", a.r.level, "waits_for", names)
 		}
 		return false
 	}
-	if manual {
+	if known.manual {
 		if a.said != "manual finish" {
 			a.said = "manual finish"
 			a.r.log.Info("every node supports the next feature level: run `supercluster upgrade finish` to raise it", "level", has, "next", lowest)
@@ -183,17 +198,23 @@ func (a *raising) step(ctx context.Context) (done bool) {
 }
 
 func (a *raising) raise(ctx context.Context, from, to uint32) error {
-	op := record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: to}}
 	ctx, cancel := context.WithTimeout(ctx, a.r.timeout().Extend(dutyTimeout, 3))
 	defer cancel()
-	result, err := a.p.node.Propose(ctx, op) // not Region.Propose, which refuses what the region does not have yet
-	if err == nil {
-		err = result.Fault(&op)
-	}
+	err := a.p.raise(ctx, to)
 	if err == nil {
 		a.r.log.Info("raised the feature level of the region: earlier versions can no longer join", "from", from, "to", to)
 	}
 	return err
+}
+
+// raise does not use Region.Propose, which rejects what requires a level that the region lacks.
+func (p *parts) raise(ctx context.Context, to uint32) error {
+	op := record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: to}}
+	result, err := p.node.Propose(ctx, op)
+	if err != nil {
+		return err
+	}
+	return result.Fault(&op)
 }
 
 // finish raises the feature level at an operator's request, and gives it. The versions of the dead members in without do not count: a
@@ -206,7 +227,7 @@ func (a *raising) finish(ctx context.Context, without []string) (uint32, error) 
 	if has >= a.r.level {
 		return has, nil
 	}
-	levels, _ := a.r.levels(ctx, a.p)
+	levels := a.r.levels(ctx, a.p).all
 	for _, name := range without {
 		if _, member := levels[name]; !member || a.r.hears(name) {
 			return 0, fault.Field("without", "%q is not a dead member of the region", name).WithHint("run `supercluster members` to list the members; a node that is alive must be upgraded")
@@ -219,7 +240,7 @@ func (a *raising) finish(ctx context.Context, without []string) (uint32, error) 
 		case slices.Contains(without, m.Name):
 		case level == 0:
 			behind = append(behind, m.Name+" (never started)")
-		case level <= has:
+		case level < max(has+1, floor.Level):
 			behind = append(behind, m.Name)
 		default:
 			lowest, able[m.Replica] = min(lowest, level), roster.Report{UpToDate: a.r.hears(m.Name)}

@@ -107,11 +107,9 @@ func TestLevel_AfterARestore(t *testing.T) {
 	}
 }
 
-// Nodes of all releases must agree on the owners of checks, and earlier ones count every live node.
-func TestWorking_ExcludesNodesFromLevel7(t *testing.T) {
+func TestWorking_OmitsNodesThatTakeNoWork(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "n1", "n2", "n3")
-	c.levels = map[string]uint32{"n1": levelWorking, "n2": levelWorking, "n3": levelWorking - 1}
 	for _, name := range c.names() {
 		c.start(name, true)
 	}
@@ -122,12 +120,10 @@ func TestWorking_ExcludesNodesFromLevel7(t *testing.T) {
 			return len(c.nodes["n1"].Alive()) == 3 && slices.Equal(c.nodes["n1"].Working(), want)
 		})
 	}
-	expect("n1", "n2", "n3")
 	c.nodes["n2"].SetWorking(true)
-	c.becomes("n3", levelWorking)
 	expect("n1", "n2")
 	c.nodes["n3"].SetWorking(true)
 	expect("n1", "n2", "n3")
-	c.becomes("n2", levelWorking) // without SetWorking(false), as after a crash
+	c.becomes("n2", after) // without SetWorking(false), as after a crash
 	expect("n1", "n3")
 }

@@ -84,7 +84,9 @@ func (m *Members) address(member roster.Member) string {
 }
 
 // connect has the Raft port talk to the members of a roster.
-func (m *Members) connect(list *roster.Roster) {
+func (m *Members) connect(list *roster.Roster) { m.r.wire.SetMembers(m.peers(list), list.Version > 0) }
+
+func (m *Members) peers(list *roster.Roster) map[string]wire.Peer {
 	peers := map[string]wire.Peer{}
 	for _, member := range list.Current() {
 		peer := wire.Peer{Address: m.address(member)}
@@ -93,7 +95,7 @@ func (m *Members) connect(list *roster.Roster) {
 		}
 		peers[member.Name] = peer
 	}
-	m.r.wire.SetMembers(peers, list.Version > 0)
+	return peers
 }
 
 // adopt takes a committed roster, if it is newer than that of the data folder.

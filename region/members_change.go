@@ -11,6 +11,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/regioninfo"
 	"supercluster/region/roster"
+	"supercluster/upgrade/floor"
 )
 
 // maxGrants bounds the join tokens that have not expired.
@@ -83,11 +84,6 @@ func (m *Members) request(ctx context.Context, c change) (answer changed, err er
 	if name == "" {
 		return answer, m.noLeader(p)
 	}
-	if level := p.saidLevel(name, leader.Replica); level > 0 && level < record.LevelMembers {
-		if err := p.allApply(record.LevelMembers); err != nil {
-			return answer, err // the leader would not know the question
-		}
-	}
 	data, err := m.r.wire.Call(ctx, name, noderpc.Change, encode(c))
 	if fault.Is(err, fault.Deadline) {
 		return answer, fault.New(fault.OutcomeUnknown, "the leader, %s, did not respond in time", name).WithHint("run the same command again")
@@ -129,7 +125,7 @@ func (m *Members) serveChange(ctx context.Context, _ string, payload []byte) ([]
 	}
 	var answer changed
 	err := m.edit(ctx, p, func(d *draft) (err error) {
-		if err := p.allApply(record.LevelMembers); err != nil {
+		if err := p.allApply(floor.Level); err != nil {
 			return err
 		}
 		switch {

@@ -33,7 +33,7 @@ func TestUpgrade_PowerLossInEachStep(t *testing.T) {
 	s, upgraded := newSite(t, 1), map[string]bool{}
 	s.tune = func(r *Region) {
 		if r.cfg.ManualFinish = upgraded[r.cfg.Node]; !r.cfg.ManualFinish {
-			r.level = record.BaseLevel
+			r.level = before
 		}
 	}
 	verify := s.found("n1", "n2", "n3").write()
@@ -46,7 +46,9 @@ func TestUpgrade_PowerLossInEachStep(t *testing.T) {
 	s.await("all records", func() bool {
 		return !slices.ContainsFunc(s.machines(), func(m *machine) bool { return len(m.Status().Behind) > 0 })
 	})
-	s.refused(s.remove("n3"), "until its upgrade is finished")
+	if got := s.node("n1").Status().FeatureLevel; got != before {
+		t.Errorf("the level rose to %d before the finish", got)
+	}
 	for range 2 {
 		s.must(s.ask(func(ctx context.Context, m *Members) error { _, err := m.FinishUpgrade(ctx, nil); return err }))
 		s.reboot(s.names()...)

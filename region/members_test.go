@@ -154,13 +154,13 @@ func TestMembers_LowDisk(t *testing.T) {
 	n1.put(t, "a", "2")
 }
 
-// A node that was lost before the upgrade holds the feature level back, which its replacement needs.
+// A node that was lost before the upgrade holds the feature level back.
 func TestMembers_LostBeforeTheUpgrade(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.tune = func(r *Region) {
 		if r.cfg.Node == "n3" {
-			r.level = record.BaseLevel
+			r.level = before
 		}
 	}
 	s.found("n1", "n2", "n3").cutPower("n3")
@@ -170,7 +170,6 @@ func TestMembers_LostBeforeTheUpgrade(t *testing.T) {
 		return s.ask(func(ctx context.Context, m *Members) error { _, err := m.FinishUpgrade(ctx, without); return err })
 	}
 	s.await("n3 to count as dead", func() bool { return !s.node("n1").hears("n3") && !s.node("n2").hears("n3") })
-	s.refused(s.remove("n3"), "upgrade finish --without")
 	s.refused(finish(), "pending the upgrade of n3")
 	s.refused(finish("n2", "n3"), `"n2" is not a dead member`)
 	s.must(finish("n3"))

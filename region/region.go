@@ -110,8 +110,11 @@ type Region struct {
 	check   historyCheck
 	parts   atomic.Pointer[parts] // set when Run has opened the folder
 	ready   chan struct{}
-	level   uint32                          // the feature level that this node tells; a test may play another version
-	disk    func() (store.DiskState, error) // of tests
+	// caughtUp is closed by closeCaughtUp, with ready or before it.
+	caughtUp      chan struct{}
+	closeCaughtUp func()
+	level         uint32                          // the feature level that this node tells; a test may play another version
+	disk          func() (store.DiskState, error) // of tests
 }
 
 // parts is what exists while the node runs.
@@ -131,6 +134,8 @@ type parts struct {
 	manualFinish bool
 	// reached is a feature level that the region has. The level never falls, and reading it is slow.
 	reached atomic.Uint32
+	// held is the last reason why the region was below floor.Level.
+	held atomic.Pointer[fault.Error]
 }
 
 // New checks the configuration and makes a node that does not run yet.
@@ -154,7 +159,8 @@ func New(cfg Config) (*Region, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Region{cfg: cfg, log: cfg.Log, wire: w, ready: make(chan struct{}), level: record.FeatureLevel}
+	r := &Region{cfg: cfg, log: cfg.Log, wire: w, ready: make(chan struct{}), caughtUp: make(chan struct{}), level: record.FeatureLevel}
+	r.closeCaughtUp = sync.OnceFunc(func() { close(r.caughtUp) })
 	r.members, r.check.r = newMembers(r), r
 	r.leases = lease.New(r, cfg.Log)
 	w.Handle(noderpc.Leases, r.leases.Handle)
@@ -191,7 +197,7 @@ func (r *Region) quiet(ctx context.Context) {
 	asked.Wait()
 }
 
-// Ready is closed when the node has caught up with its region once: reads and writes can be served.
+// Ready is closed when the node has caught up with its region once, and the region has floor.Level: reads and writes can be served.
 func (r *Region) Ready() <-chan struct{} { return r.ready }
 
 // Run runs the node until ctx ends or it can not go on; a leader hands leadership over before it stops. After an
@@ -265,6 +271,7 @@ func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) 
 		Dir: r.cfg.DataDir, Region: r.cfg.Region, Node: r.cfg.Node, Members: slices.Collect(maps.Keys(r.cfg.Members)),
 		RegionID: r.cfg.ID, Bootstrap: r.cfg.Bootstrap, Refound: r.cfg.Refound, Standby: r.cfg.Standby, Dev: r.cfg.Dev, Log: r.log,
 		Probe: r.probe, AnswerProbes: answerProbes, Announce: r.check.beginning.Store, ElectionTimeout: r.cfg.ElectionTimeout,
+		BeforeFloor: r.refuseOlderMembers,
 	})
 	if err != nil {
 		return nil, err
@@ -318,20 +325,11 @@ func (r *Region) Alive() []string {
 	return withoutJoining(alive, p.folder.Roster())
 }
 
-// levelWorking is the feature level from which all nodes say whether they take work.
-const levelWorking = 7
-
 // SetWorking adds this node to the result of Working on the other nodes, or removes it.
 func (r *Region) SetWorking(working bool) { r.wire.SetWorking(working) }
 
-// Working is like Alive, but omits the other nodes that are starting or stopping. Below levelWorking it omits none, so
-// that nodes of all releases divide their work alike.
-func (r *Region) Working() []string {
-	if p := r.parts.Load(); p == nil || p.allApply(levelWorking) != nil {
-		return r.Alive()
-	}
-	return r.wire.OnlyWorking(r.Alive())
-}
+// Working is like Alive, but omits the other nodes that are starting or stopping.
+func (r *Region) Working() []string { return r.wire.OnlyWorking(r.Alive()) }
 
 func withoutJoining(names []string, list *roster.Roster) []string {
 	return slices.DeleteFunc(names, func(name string) bool {

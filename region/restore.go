@@ -20,6 +20,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/region/store"
+	"supercluster/upgrade/floor"
 )
 
 // BackupContent is what a backup was found to be.
@@ -273,7 +274,8 @@ func (cfg *RestoreConfig) rows(c *BackupContent, fn func(key, value []byte) erro
 
 // rewrite writes the rows of the backup as they are after the restore, and gives their hash. Their content must be that of the backup.
 func (cfg *RestoreConfig) rewrite(w io.Writer, change *state.Restore, whole *BackupContent) (sum [32]byte, err error) {
-	out, h, content := record.NewSnapshotWriter(w, whole.Header.FeatureLevel), state.NewHasher(), state.NewContentHasher()
+	out := record.NewSnapshotWriter(w, max(whole.Header.FeatureLevel, floor.Level))
+	h, content := state.NewHasher(), state.NewContentHasher()
 	var again BackupContent
 	err = cfg.rows(&again, func(key, value []byte) error {
 		value, keep, err := change.Row(key, value)

@@ -61,9 +61,6 @@ func (r *Region) passLostRevisions(ctx context.Context, p *parts, patient bool) 
 			op.Type = record.OpRestored
 		}
 		if sum.Positions.Data < restore.Raised || restore.System && sum.Positions.System < restore.Raised {
-			if !patient && levelOf(&sum) < op.Level() {
-				return nil
-			}
 			if _, err := r.Propose(ctx, op); err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/regioninfo"
 	"supercluster/region/roster"
+	"supercluster/upgrade/floor"
 )
 
 // Status says what this node knows of its region. Before it runs, that is its names.
@@ -36,6 +37,9 @@ func (r *Region) Status() regioninfo.Status {
 	}
 	s.Keys, s.Bytes, s.HistoryBytes = sum.Keys, sum.Bytes, sum.HistoryBytes
 	s.FeatureLevel, s.Clock = levelOf(&sum), time.Duration(sum.Clock.Now)
+	if held := p.held.Load(); held != nil && s.FeatureLevel < floor.Level {
+		s.Held = held
+	}
 	if s.FeatureLevel < s.VersionLevel {
 		s.Behind = p.behind(s.VersionLevel)
 	}

@@ -55,6 +55,9 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 			resp.DeadNodes = append(resp.DeadNodes, n.Name)
 		}
 	}
+	if st.Held != nil {
+		resp.Alarms = append(resp.Alarms, st.Held.Text())
+	}
 	for _, a := range st.Alarms {
 		resp.Alarms = append(resp.Alarms, alarmText(a, k.api.cfg.Region.Nodes()))
 	}

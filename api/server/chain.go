@@ -194,6 +194,9 @@ func (u *unaryMethod) repeat(ctx context.Context, c *call) (any, error) {
 
 // admit authenticates and authorizes a call and charges its quota, before the request is decoded.
 func (s *Server) admit(ctx context.Context, c *call) error {
+	if err := s.awaitOpen(ctx, c.row); err != nil {
+		return err
+	}
 	if c.uses(protocolConsul) && !c.row.Public {
 		// The view is empty until the server is ready, and clients would take that for the loss of all their services.
 		if waits := s.notReady(); len(waits) > 0 {

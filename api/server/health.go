@@ -23,6 +23,9 @@ func (s *Server) notReady() []string {
 	if s.cfg.NotReady != nil {
 		reasons = s.cfg.NotReady()
 	}
+	if !s.isOpen() {
+		reasons = append(reasons, "the upgrade of the region is not finished: see `supercluster status`")
+	}
 	select {
 	case <-s.stopping:
 		reasons = append(reasons, "this node is stopping")

@@ -19,6 +19,8 @@ type row struct {
 	stream bool
 	// revokes is set for the methods that revoke tokens of the region.
 	revokes bool
+	// early is set for the methods that are served before Config.Open is closed.
+	early bool
 	// proxy is set for the methods that proxies call, discovery for xDS streams, and spare for load reports.
 	proxy, discovery, spare bool
 }

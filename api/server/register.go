@@ -120,6 +120,7 @@ func (s *Server) addRow(t *methodTable, svc rpc.Service, name string) *row {
 		s.missing = append(s.missing, r.fullName)
 	}
 	r.revokes = r.fullName == pb.RBACService_RevokeToken_FullMethodName || r.fullName == pb.LoginService_Logout_FullMethodName
+	r.early = isEarly(r.fullName)
 	r.etcd = t == &s.etcd.methodTable
 	r.spare = strings.HasPrefix(r.fullName, "/envoy.service.load_stats.")
 	r.proxy, r.discovery = strings.HasPrefix(r.fullName, "/envoy.service."), strings.HasPrefix(r.fullName, "/envoy.service.discovery.")

@@ -14,6 +14,7 @@ import (
 
 	"supercluster/api/connections"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // drainTime is how long calls in flight may take when the server stops. Streams end at once: their clients have
@@ -33,11 +34,13 @@ func (s *Server) Run(ctx context.Context, grpcListener, httpListener net.Listene
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return servingEnded(grpcServer.Serve(grpcListener)) })
 	group.Go(func() error { return servingEnded(httpServer.Serve(httpListener)) })
-	group.Go(func() error { return s.core.Instances.RunDrains(groupCtx, s.cfg.Views) })
 	group.Go(func() error { return s.openStreams.Run(groupCtx) })
-	group.Go(func() error { return s.keys.Run(groupCtx, s.log) })
-	for _, task := range s.consul.tasks() {
-		group.Go(func() error { return task(groupCtx) })
+	if s.isOpen() || lifecycle.Await(groupCtx, s.cfg.Open) {
+		group.Go(func() error { return s.core.Instances.RunDrains(groupCtx, s.cfg.Views) })
+		group.Go(func() error { return s.keys.Run(groupCtx, s.log) })
+		for _, task := range s.consul.tasks() {
+			group.Go(func() error { return task(groupCtx) })
+		}
 	}
 	group.Go(func() error {
 		<-groupCtx.Done()

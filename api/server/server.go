@@ -112,6 +112,8 @@ type Config struct {
 	SharedNamespaces func(region [16]byte, tenant uint32) []string
 	// NotReady lists why this node does not serve yet; empty when it does. nil: always ready.
 	NotReady func() []string
+	// Open, if set, is closed when the server may serve more than health probes, its status and the end of an upgrade.
+	Open <-chan struct{}
 
 	// RegionName and Node name the place in answers. Version and Dev are shown by status.
 	RegionName string

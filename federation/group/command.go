@@ -216,9 +216,6 @@ func (c *command) share(ctx context.Context, r *replica) error {
 	tenant, namespace, exists := r.views.View().NamespaceIDs(c.ns.Tenant, c.ns.Namespace)
 	own, _ := r.views.View().Tenant(c.ns.Tenant)
 	if !r.federation.SharedWith(idOf(c.self), own.GetId()) || !c.cfg.Federation.SharedWith(idOf(r.doc.GetId()), c.space.Tenant) {
-		if r.store.Status().FeatureLevel < record.LevelSurvival {
-			return waiting("the group is starting")
-		}
 		invited, err := c.cfg.Federation.Admin().InviteMember(ctx, &pb.InviteMemberRequest{Tenants: []string{c.ns.Tenant}}, writer(c.principal))
 		if err != nil {
 			return err

@@ -93,18 +93,11 @@ func (g *Registry) Adopt(ctx context.Context) error {
 	return nil
 }
 
-// RestrictAudiences takes the peers that were removed before an upgrade out of the audiences.
-func (g *Registry) RestrictAudiences(ctx context.Context) error {
-	outdated := false
-	if err := g.here.Read(func(r state.Reader) (err error) {
-		outdated, err = state.AudiencesOutdated(r, g.self)
-		return err
-	}); err != nil || !outdated {
-		return err
-	}
+// RewriteSelf stores the document of this region again.
+func (g *Registry) RewriteSelf(ctx context.Context, w record.Writer) error {
 	doc, revision, err := g.StoredSelf()
 	if err != nil {
 		return err
 	}
-	return g.writeSelf(ctx, doc, revision, record.Writer{Actor: "federation", Message: "stop relays from serving removed peers"})
+	return g.writeSelf(ctx, doc, revision, w)
 }

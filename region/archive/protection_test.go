@@ -90,7 +90,7 @@ func TestProtection_RegionKeys(t *testing.T) {
 
 func TestProtection_Plaintext(t *testing.T) {
 	file, none, down := keyFile(t), keyring.Keys{}, keyring.Keys{KMS: reversingKMS{down: true}}
-	if e, err := (Protection{Keys: file.BackupKeys}).For(t.Context(), record.LevelSurvival); err != nil || e.Recipients != nil {
+	if e, err := (Protection{Keys: file.BackupKeys}).For(t.Context(), record.LevelSafeDefaults-1); err != nil || e.Recipients != nil {
 		t.Errorf("release 0.5.0 cannot restore a backup of level 8: %v, %v", e.ID, err)
 	}
 	if _, err := (Protection{Keys: none.BackupKeys}).For(t.Context(), record.LevelSafeDefaults); !errors.Is(err, ErrNoKey) {

@@ -103,8 +103,6 @@ func (k *Keeper) ask(ctx context.Context, what byte, leases []record.LeaseKey) (
 			return lives, nil
 		case err == nil:
 			return nil, fault.New(fault.Internal, "the leader returned %d bytes for %d leases", len(response), len(leases))
-		case fault.Is(err, fault.Unsupported):
-			return nil, fault.Wrap(fault.Unsupported, err, "the leader does not support leases").WithHint("upgrade every node of the region")
 		case time.Now().After(giveUp):
 			return nil, fault.Wrap(fault.Unavailable, err, "no leader has answered for the lease").WithHint("retry, or use another node")
 		}

@@ -42,7 +42,7 @@ const (
 
 	// folderFormat is the layout of the folder; another one is refused.
 	folderFormat = 1
-	// rosterFormat is that of a folder whose region has changed its members, which needs feature level 5.
+	// rosterFormat is that of a folder whose region has changed its members.
 	rosterFormat = 2
 )
 
@@ -67,7 +67,10 @@ type FolderConfig struct {
 	AnswerProbes func(ProbeResult)
 	// Announce, if set, is called before AnswerProbes with what this node tells the others meanwhile.
 	Announce func(*roster.History)
-	Log      *slog.Logger
+	// BeforeFloor, if set, is called before a used folder is changed, unless HistoryFile.ReachedFloor has marked it. An error
+	// ends the start.
+	BeforeFloor func(context.Context, *Folder) error
+	Log         *slog.Logger
 	// ElectionTimeout is the setting raft.election-timeout, which extends the other timeouts. Zero means the default.
 	ElectionTimeout time.Duration
 }
@@ -154,6 +157,9 @@ func (f *Folder) open(ctx context.Context, cfg FolderConfig) error {
 			return err
 		}
 		if err := f.belongs(cfg); err != nil {
+			return err
+		}
+		if err := f.checkFloor(ctx, cfg); err != nil {
 			return err
 		}
 		if cfg.Bootstrap {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
 	"supercluster/region/roster"
+	"supercluster/upgrade/floor"
 )
 
 const (
@@ -35,6 +37,8 @@ type storedHistory struct {
 	// repeat that one, so a node that is rejected again and again does not push the evidence out.
 	Ready bool           `json:"ready,omitempty"`
 	Met   []roster.Start `json:"met,omitempty"`
+	// Floor is the last value of floor.Level that the region is known to have.
+	Floor uint32 `json:"floor,omitempty"`
 }
 
 // checkedHistory wraps storedHistory on disk.
@@ -140,6 +144,25 @@ func (h *HistoryFile) update(change func(*storedHistory) bool) error {
 		return nil
 	}
 	return h.write(&next)
+}
+
+// ReachedFloor records that the region has floor.Level.
+func (h *HistoryFile) ReachedFloor() error {
+	return h.update(func(s *storedHistory) bool {
+		changed := s.Floor != floor.Level
+		s.Floor = floor.Level
+		return changed
+	})
+}
+
+// checkFloor calls FolderConfig.BeforeFloor. The members of a restored region skip it at their first start, for which they wait
+// for each other.
+func (f *Folder) checkFloor(ctx context.Context, cfg FolderConfig) error {
+	stored, err := f.newHistoryFile().load(&f.id)
+	if err != nil || cfg.BeforeFloor == nil || stored.Floor >= floor.Level || f.id.Restored > 0 && f.id.Boot == restoreBoot {
+		return err
+	}
+	return cfg.BeforeFloor(ctx, f)
 }
 
 // Describe returns what the node tells the others. The caller must not change its slices.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/election"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 )
@@ -52,6 +53,8 @@ type Status struct {
 	Behind []string
 	// ManualFinish: this node keeps the feature level from rising by itself.
 	ManualFinish bool
+	// Held is set while the feature level is too low for this node to serve. Its hint names the next step.
+	Held *fault.Error
 	// Clock is the replicated state clock.
 	Clock time.Duration
 	// Age is how long ago this node last knew that it was not behind.

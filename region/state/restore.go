@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"supercluster/region/record"
+	"supercluster/upgrade/floor"
 )
 
 // Restore converts the rows of a backup for a region that starts again with a new Raft log and new replica ids.
@@ -18,7 +19,7 @@ type Restore struct {
 // Row returns the value of a row after the restore; false if the row is removed. Other regions may have newer data of
 // this region than the backup. So a federated region starts fenced: it heals from its peers, and exports nothing
 // before its next incarnation. Alarms belong to replicas that do not exist any more. The clock is released, since the
-// terms of the new log are lower.
+// terms of the new log are lower. The level is raised to the lowest one that serves.
 func (s *Restore) Row(key, value []byte) ([]byte, bool, error) {
 	switch {
 	case bytes.Equal(key, record.HeadKey()):
@@ -26,6 +27,7 @@ func (s *Restore) Row(key, value []byte) ([]byte, bool, error) {
 		head.AppliedIndex, head.Alarms = s.AppliedIndex, 0
 		head.Clock = record.Clock{Now: head.Clock.Now}
 		head.Positions.System += SystemGap(head.Level)
+		head.Level = max(head.Level, floor.Level)
 		return record.AppendHead(nil, &head), true, err
 	case bytes.Equal(key, record.FederationKey()):
 		f, err := record.DecodeFederation(value)

@@ -157,7 +157,7 @@ func BenchmarkUpdateRequests(b *testing.B) {
 	r, random, count := benchStore(b, 0), rand.New(rand.NewPCG(1, 1)), 0
 	entry := func() sm.Entry {
 		r.index++
-		e := record.Entry{Level: record.LevelHardened, Replica: 2, Boot: 1, Sequence: r.index, Time: 1}
+		e := record.Entry{Level: record.FeatureLevel, Replica: 2, Boot: 1, Sequence: r.index, Time: 1}
 		for range puts {
 			count++
 			var id [26]byte

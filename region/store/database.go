@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,6 +78,26 @@ func (s *Store) openDatabase(c current) (*database, error) {
 	d.refs.Store(1)
 	d.open.Add(1)
 	return d, nil
+}
+
+// StoredLevel returns the feature level of the state in a folder that no store has open. It changes nothing.
+func StoredLevel(dir string, fs vfs.FS) (level uint32, err error) {
+	s, err := New(Config{Dir: dir, FS: fs, RingEvents: 1, Fatal: func(error) {}})
+	if err != nil {
+		return 0, err
+	}
+	name, _, err := s.folder.read(currentFile)
+	if err != nil {
+		return 0, err
+	}
+	options := s.pebbleOptions()
+	options.ReadOnly = true
+	db, err := pebble.Open(s.folder.path(strings.TrimSpace(name)), options)
+	if err != nil {
+		return 0, err
+	}
+	summary, err := summarize(&database{DB: db})
+	return summary.FeatureLevel, errors.Join(err, db.Close())
 }
 
 func (d *database) retain() { d.refs.Add(1) }

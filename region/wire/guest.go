@@ -30,20 +30,33 @@ func (w *Wire) HandleGuests(answer func(context.Context, Guest) ([]byte, error))
 
 // CallAsGuest makes one call, on a connection of its own, of whichever node of the region listens at an address. It works without Run.
 func (w *Wire) CallAsGuest(ctx context.Context, node, address string, method uint8, payload []byte) ([]byte, error) {
+	return w.callOnce(ctx, node, Peer{Address: address}, KindGuest, request{method: method, payload: payload})
+}
+
+// CallOnce is Call on a connection of its own. It works without Run.
+func (w *Wire) CallOnce(ctx context.Context, member string, method uint8, payload []byte) ([]byte, error) {
+	l := w.link(member)
+	if l == nil {
+		return nil, fault.New(fault.NotFound, "%q is not another member of region %q", member, w.cfg.Region)
+	}
+	return w.callOnce(ctx, member, l.at, KindNode, request{id: 1, method: method, payload: payload})
+}
+
+func (w *Wire) callOnce(ctx context.Context, node string, at Peer, kind Kind, r request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout().Extend(dialTimeout+guestTimeout, 4))
 	defer cancel()
-	conn, _, err := w.dialAt(ctx, ctx, node, Peer{Address: address}, KindGuest)
+	conn, _, err := w.dialAt(ctx, ctx, node, at, kind)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	if _, err := conn.Write((&request{method: method, payload: payload}).encode()); err != nil {
-		return nil, dialFault(node, address, err)
+	if _, err := conn.Write(r.encode()); err != nil {
+		return nil, dialFault(node, at.Address, err)
 	}
 	frames := frameReader{r: conn, limit: maxGuestFrame}
 	t, data, err := frames.next()
 	if err != nil || t != frameResponse {
-		return nil, fault.Wrap(fault.OutcomeUnknown, err, "node %q at %s did not respond", node, address)
+		return nil, fault.Wrap(fault.OutcomeUnknown, err, "node %q at %s did not respond", node, at.Address)
 	}
 	answer, err := decodeResponse(data)
 	if err == nil && answer.err != nil {

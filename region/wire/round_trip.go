@@ -10,7 +10,6 @@ import (
 )
 
 // A liveness request has a reading of the sender's clock after its flags, and the response repeats it.
-// Releases before level 8 do not repeat it, so the round trip to them is unknown.
 const stampedSize = 1 + 8
 
 // tripSamples is the number of pings that roundTrips keeps.

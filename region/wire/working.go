@@ -3,7 +3,7 @@ package wire
 import "slices"
 
 // A member is alive as soon as it connects, which can be long before it has loaded its state. So liveness requests and
-// their responses also say whether the sender takes work. Releases before level 7 send no payload, and ignore it.
+// their responses also say whether the sender takes work.
 const flagWorking = 1
 
 // SetWorking tells the other members whether this node takes work. At first it does not.

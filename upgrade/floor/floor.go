@@ -6,6 +6,8 @@ package floor
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"supercluster/internal/base/fault"
@@ -45,14 +47,43 @@ func CheckPeer(level uint32) error {
 		WithHint(guide).WithReason(fault.PeerTooOld, nil)
 }
 
-// CheckMember returns an error if a running member of this region, which has reported the given level, is too old to
+// CheckMembers returns an error if one of the running members of a region, whose levels are given by name, is too old to
 // share the region with this version.
-func CheckMember(name string, level uint32) error {
+func CheckMembers(running map[string]uint32) error {
+	for _, name := range slices.Sorted(maps.Keys(running)) {
+		if level := running[name]; level < Level {
+			return fault.New(fault.Unsupported, "node %q runs release %s, and this version can share a region only with %s",
+				name, release(level), release(Level)).
+				WithHint("start this node with its previous binary, upgrade every node to %s, and run `supercluster upgrade finish`. "+
+					"Or stop every node, and then start them all with this version. %s", path(level), guide)
+		}
+	}
+	return nil
+}
+
+// Held explains why a node does not serve while its region is at a lower level. behind lists the members that are down and
+// last ran an older release, or have never started.
+func Held(level uint32, behind []string, manual bool) *fault.Error {
+	err := fault.New(fault.Unavailable, "the region is at feature level %d, and this version serves only from level %d", level, Level)
+	switch {
+	case len(behind) > 0:
+		return err.WithHint("start %s with this version; for a node that is lost, run `supercluster upgrade finish --without %s`",
+			strings.Join(behind, " and "), strings.Join(behind, ","))
+	case manual:
+		return err.WithHint("run `supercluster upgrade finish`; earlier releases cannot open the data afterwards")
+	}
+	return err.WithHint("the leader is about to raise it")
+}
+
+// CheckRegion returns an error if a region cannot begin a rolling upgrade to this version. level is that of the region,
+// and oldest is that of the oldest release that a member runs.
+func CheckRegion(level, oldest uint32) *fault.Error {
 	if level >= Level {
 		return nil
 	}
-	return fault.New(fault.Unsupported, "node %q runs release %s, and this version can share a region only with %s",
-		name, release(level), release(Level)).
-		WithHint("this node's data is unchanged. Start its previous binary, upgrade every node to %s, and run "+
-			"`supercluster upgrade finish`. Or stop every node, and then start them all with this version. %s", path(level), guide)
+	err := fault.New(fault.Conflict, "the region is at feature level %d, and a rolling upgrade requires level %d", level, Level)
+	if oldest < Level {
+		return err.WithHint("first upgrade every node to %s, and run `supercluster upgrade finish`. %s", path(oldest), guide)
+	}
+	return err.WithHint("first run `supercluster upgrade finish`, with `--without NODE` if a node is lost. %s", guide)
 }

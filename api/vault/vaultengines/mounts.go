@@ -57,7 +57,7 @@ func (s *Space) Enable(ctx context.Context, m Mount, adopt bool) error {
 	if m.Displaced() { // it takes what was imported from its path
 		folder = m.Path
 	}
-	return withConsequence(s.recordMounts(ctx, folder),
+	return withConsequence(s.RecordMounts(ctx, folder),
 		"the mount is enabled, but the copies of some secrets learn that only with their next write")
 }
 

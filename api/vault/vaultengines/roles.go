@@ -95,7 +95,7 @@ func (s *Space) DeleteRole(ctx context.Context, m *Mount, name string) error {
 	return s.discard(ctx, m, roleName(m, name))
 }
 
-// handOverStatements gives the revocation statements of a role to its leases that have none, such as those of release 0.4.0.
+// handOverStatements gives the revocation statements of a role to its leases that have none.
 func (s *Space) handOverStatements(ctx context.Context, m *Mount, name string, r *Role) error {
 	lacks := func(l *Lease) bool {
 		return l != nil && l.Mount == m.ID && l.Connection == r.Connection && len(l.Revoke) == 0

@@ -17,6 +17,7 @@ import (
 	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 	"supercluster/region/roster"
+	"supercluster/upgrade/floor"
 )
 
 // UpgradeCommand returns the `upgrade` command.
@@ -64,6 +65,8 @@ type upgradeVerdict struct {
 	Affected []affectedRecord `json:"affected,omitempty"`
 	// Unchecked says which records could not be read for that list.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// hint replaces the advice to wait.
+	hint string
 }
 
 func upgradeCheckCommand(a *cli.App) *cobra.Command {
@@ -72,6 +75,7 @@ func upgradeCheckCommand(a *cli.App) *cobra.Command {
 		Long: `Show which node to upgrade next and whether it is safe to stop. The next node is one that does not run the version of
 this binary; the leader comes last. It is safe to stop, and the exit code is 0, if all other nodes are up to date and
 form a majority, and no member is joining or leaving. A voter does not wait for standbys and read replicas.
+The check fails if the region has not finished its upgrade to the previous release.
 
 Until the upgrade is finished, it also lists the records that a changed default affects, each with the command that
 keeps the former behavior or adapts to the new one. It fails if it cannot read them all, unless --force is set.
@@ -110,11 +114,11 @@ procedure.`,
 
 // isUnfinished reports whether the changed defaults are still ahead. The level is 0 if no node has responded.
 func (v *upgradeVerdict) isUnfinished() bool {
-	return v.FeatureLevel > 0 && v.FeatureLevel < record.FeatureLevel
+	return v.FeatureLevel >= floor.Level && v.FeatureLevel < record.FeatureLevel
 }
 
 func printVerdict(a *cli.App, v *upgradeVerdict, force bool) error {
-	hint := "use --wait to retry until the check passes"
+	hint := cmp.Or(v.hint, "use --wait to retry until the check passes")
 	if v.OK && len(v.Unchecked) > 0 && !force {
 		v.OK, v.Verdict = false, "not all records could be checked for changed defaults"
 		hint = "use credentials that can read all tenants, or pass --force to continue without that check"
@@ -163,12 +167,19 @@ func checkUpgrade(a *cli.App, cmd *cobra.Command, node, version string) (v upgra
 		newest = max(newest, s.GetAppliedIndex())
 	}
 	retry.Sleep(cmd.Context(), memberPause)
-	manual, possible := false, uint32(0)
+	manual, possible, oldest := false, uint32(0), record.FeatureLevel
 	for i, s := range memberStatuses(cmd.Context(), a, members) {
 		m := members[i]
 		v.Nodes = append(v.Nodes, upgradeNode{m.GetNode().GetName(), roleOf(m), m.GetLeader(), s.GetVersion(), problemOf(m, s, newest)})
 		v.Warnings = append(v.Warnings, secretWarnings(s)...)
 		v.FeatureLevel, possible, manual = max(v.FeatureLevel, s.GetFeatureLevel()), max(possible, s.GetVersionLevel()), manual || s.GetManualFinish()
+		if s != nil {
+			oldest = min(oldest, s.GetVersionLevel())
+		}
+	}
+	if tooOld := floor.CheckRegion(v.FeatureLevel, oldest); tooOld != nil && slices.ContainsFunc(v.Nodes, upgradeNode.hasResponded) {
+		v.Verdict, v.hint = tooOld.Message, tooOld.Hint
+		return v, nil
 	}
 	v.judge(node, version)
 	if v.OK && v.Next == "" && manual && possible > v.FeatureLevel {
@@ -216,6 +227,8 @@ func problemOf(m *pb.Member, s *pb.GetStatusResponse, newest uint64) string {
 	}
 	return ""
 }
+
+func (n upgradeNode) hasResponded() bool { return n.Version != "" }
 
 // isSpare reports whether the majority does not depend on a node.
 func (n upgradeNode) isSpare() bool { return n.Role == roster.Replica || n.Role == roster.Standby }
