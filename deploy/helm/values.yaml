@@ -74,8 +74,6 @@ federation:
   domain: ""
   # Lets the servers store the namespaces with `survive: region`, on their data volumes. They must reach each other at POD.DOMAIN too.
   hostGroup: false
-  # Deprecated: no longer used, and accepted so that earlier values keep working.
-  initImage: busybox:1.37
 
 # Fixed addresses for the Services RELEASE and RELEASE-dns, so that the configuration of CoreDNS survives a reinstallation.
 # To change one, delete its Service before you upgrade.

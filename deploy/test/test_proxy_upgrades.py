@@ -57,7 +57,7 @@ class Proxies(unittest.TestCase):
         self.install(DEB)
         self.write(f"/etc/systemd/system/{EDGE}.service.d/watchdog.conf", "[Service]\nWatchdogSec=20")
         self.start(env="PROXY_OPTS=--file edge --gateway edge --admin 127.0.0.1:9901 --status-listen 127.0.0.1:15021")
-        # A drop-in that was written for release 0.4.0, and that the variables do not describe.
+        # A drop-in with its own commands, which the variables do not describe.
         self.write("/etc/systemd/system/supercluster-proxy@other.service.d/mine.conf", """[Service]
 ExecStart=
 ExecStart=/usr/bin/supercluster proxy run mine -f other --listen 0.0.0.0:82

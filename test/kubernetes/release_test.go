@@ -14,7 +14,7 @@ import (
 
 // smallValues fit a release on one small node.
 const smallValues = "resources.requests.cpu=10m,resources.requests.memory=64Mi,spread.hosts=ScheduleAnyway," +
-	"gatewayDefaults.resources.requests.cpu=10m,gatewayDefaults.image=" + envoyImage + ",federation.initImage=" + busyboxImage
+	"gatewayDefaults.resources.requests.cpu=10m,gatewayDefaults.image=" + envoyImage
 
 // release is an installation of the chart in the namespace of its rig.
 type release struct {

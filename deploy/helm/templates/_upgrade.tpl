@@ -27,17 +27,10 @@
 {{- $running := dig "annotations" "servers.supercluster.io/config" "" .spec.template.metadata }}
 {{- $ready := int .status.readyReplicas }}
 {{- if not $running }}
-{{- /* The pods of 0.3.0 stop whenever they are asked to. */}}
-{{- $running = dig "data" "server.yaml" "" (lookup "v1" "ConfigMap" $.Release.Namespace $.Release.Name) }}
-{{- $members := len ((fromYaml $running).members | default dict) }}
-{{- if and $members (ne $members (int $.Values.replicas)) }}
-{{- fail (printf "replicas must stay at %d during the upgrade from 0.3.0; change it afterwards" $members) }}
-{{- else if and $ready (lt $ready $members) }}
-{{- fail (printf "only %d of %d servers are ready, so the upgrade from 0.3.0 could stop the majority; %s" $ready $members $guide) }}
-{{- end }}
+{{- fail "the installed chart is too old: upgrade to 0.5.0 first; see docs/operations/upgrade.md" }}
 {{- end }}
 {{- /* A release with an unready server may be undoing such a change. */}}
-{{- if and $running $ready (eq $ready (int .spec.replicas)) }}
+{{- if and $ready (eq $ready (int .spec.replicas)) }}
 {{- $before := fromYaml $running }}
 {{- $after := include "supercluster.config" $ | fromYaml }}
 {{- range $key := ternary (list "data-dir" "region") (list "data-dir") (not $.Values.regionRenamed) }}
