@@ -36,9 +36,8 @@ func counter(name string) *dto.MetricFamily {
 	return stat(name, &dto.Metric{Counter: &dto.Counter{Value: proto.Float64(50)}})
 }
 
-// newReports encodes the statistics of a mesh. Sidecars count each caller in a histogram if timed is set, and otherwise
-// in a counter, as servers of 0.3.0 configure them.
-func newReports(m *mesh, timed bool) (*reports, error) {
+// newReports encodes the statistics of a mesh. Sidecars count each caller in a histogram.
+func newReports(m *mesh) (*reports, error) {
 	var err error
 	encode := func(stats ...*dto.MetricFamily) (b []byte) {
 		if err == nil {
@@ -60,10 +59,7 @@ func newReports(m *mesh, timed bool) (*reports, error) {
 		r.sent = append(r.sent, encode(counter(prefix+"rq_2xx"), stat(prefix+"rq_time", &dto.Metric{Histogram: times}),
 			stat(prefix+"rq_active", &dto.Metric{Gauge: active}), stat(prefix+"cx_active", &dto.Metric{Gauge: active})))
 		caller := "PROTOCOL_HTTP.call.spiffe://fleet.example/tenant/default/ns/default/service/" + name
-		calls := counter("listener.calls." + caller)
-		if timed {
-			calls = stat("listener.calls.timed."+caller+".upstream_rq_time", &dto.Metric{Histogram: times})
-		}
+		calls := stat("listener.calls.timed."+caller+".upstream_rq_time", &dto.Metric{Histogram: times})
 		r.received = append(r.received, encode(calls))
 	}
 	return r, err

@@ -110,7 +110,7 @@ func (f *fleet) newSidecars(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	reports, err := newReports(f.mesh, template.ReportsLoad) // the same release added both
+	reports, err := newReports(f.mesh)
 	if err != nil {
 		return err
 	}
