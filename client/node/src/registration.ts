@@ -112,13 +112,8 @@ export class Registration {
       await this.#activity; // a registration in flight must not arrive after the deregistration
       if (!this.#written) return;
       const path = `/api/v1/services/${encodeURIComponent(this.service)}/instances/${encodeURIComponent(this.#id)}`;
-      const remove = (handover?: true) =>
-        this.#calls.write("DELETE", path, { ...this.#calls.scope, drain, handover }, options);
-      await remove(drain ? true : undefined).catch((error: unknown) => {
-        // Release 0.3.0 does not know the parameter.
-        if (drain && error instanceof SuperClusterError && error.kind === "invalid") return remove();
-        throw error;
-      });
+      const handover = drain ? true : undefined;
+      await this.#calls.write("DELETE", path, { ...this.#calls.scope, drain, handover }, options);
     } catch (error) {
       if (!(error instanceof SuperClusterError && error.kind === "not-found")) throw error;
     } finally {

@@ -7,7 +7,7 @@ import { abortError, abortable, onAbort, pause } from "./abort.js";
 import { expectServer, isLoopback, secureContext, type TlsOptions } from "./credentials.js";
 import { aboutKeys, aboutSecrets, Detour, GROUP_HEADER, NAMESPACE_HEADER } from "./detour.js";
 import { SuperClusterError, invalid, toError, wrap, type ErrorKind } from "./errors.js";
-import { SUBSCRIBE_PATH, parseError } from "./protocol.js";
+import { parseError } from "./protocol.js";
 import { FAILOVER_HEADER, Regions, splitRegion } from "./regions.js";
 
 /** A server that sends nothing for this long has failed. Heartbeats arrive every 5 s. */
@@ -292,14 +292,6 @@ function connectionError(server: URL, cause: NodeJS.ErrnoException, socket: unkn
 function responseError(server: URL, status: number, text: string, token?: string): SuperClusterError {
   try {
     const error = parseError(JSON.parse(text), token);
-    if (error?.kind === "not-found" && error.message === `path ${SUBSCRIBE_PATH} not found`) {
-      const message = `${server.origin} runs an earlier version that does not support subscriptions`;
-      return new SuperClusterError("unsupported", message, { hint: "upgrade the server" });
-    }
-    if (error?.kind === "not-found" && error.message.startsWith("path /api/v1/secrets/")) {
-      const message = `${server.origin} runs an earlier version that does not store secrets`;
-      return new SuperClusterError("unsupported", message, { hint: "upgrade the server" });
-    }
     if (error) return error;
   } catch {
     // The response is not from the API.

@@ -44,12 +44,6 @@ test("a write that may have been applied fails with its request ID", async (t) =
   assert.equal(server.requests.length, 3);
 });
 
-test("a server without subscriptions is not mistaken for a missing entry", async (t) => {
-  const server = await fake(t);
-  server.intercept = ({ url }, response) => refuse(response, 404, "not-found", `path ${url} not found`);
-  await assert.rejects(connect(t, server.url).watch("a"), { kind: "unsupported" });
-});
-
 test("a timeout, a signal and close each end a pending call", async (t) => {
   const server = await fake(t);
   server.intercept = () => true;

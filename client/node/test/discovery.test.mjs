@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:zlib";
 import { certificate } from "./support/certificates.mjs";
-import { fake, refuse } from "./support/fake.mjs";
+import { fake } from "./support/fake.mjs";
 import { connect, defer, serve } from "./support/fixtures.mjs";
 import { seeded } from "./support/random.mjs";
 import { until } from "./support/wait.mjs";
@@ -174,14 +174,13 @@ test("fetch decodes a body as the global fetch does", async (t) => {
   await assert.rejects((await client.fetch("http://web/bad")).text());
 });
 
-test("a drain hands the instance over, unless the server is too old for that", async (t) => {
+test("a drain hands the instance over", async (t) => {
   const { server, client } = await setup(t);
-  server.intercept = ({ url }, response) =>
-    url.includes("handover") ? refuse(response, 400, "invalid") : response.end("{}");
+  server.intercept = (_, response) => response.end("{}");
   await (await client.register({ service: "web", id: "one", address: "127.0.0.1", port: 1 })).close({ drainMs: 1000 });
   const deletes = server.requests.filter(({ url }) => url.includes("drain="));
   assert.deepEqual(
     deletes.map(({ url }) => url.includes("handover=true")),
-    [true, false],
+    [true],
   );
 });

@@ -67,8 +67,6 @@ test("fields are exact, and cannot be changed", async (t) => {
   for (const options of [{ version: 0 }, { version: "1" }, { version: 1, previous: true }, { verison: 1 }]) {
     await assert.rejects(client.getSecret("db", options), { kind: "invalid" });
   }
-  server.intercept = (_, response) => refuse(response, 404, "not-found", "path /api/v1/secrets/db not found");
-  await assert.rejects(client.getSecret("db"), { kind: "unsupported" });
 });
 
 test("nothing prints a value", async (t) => {

@@ -184,7 +184,7 @@ impl Transport {
             return Ok(response);
         }
         let failed = match serde_json::from_reader::<_, Failure>((&mut response.body).take(64 << 10)) {
-            // An older server reports a method that it lacks as a path that does not exist.
+            // A URL with a wrong path must not be mistaken for a missing entry.
             Ok(failure) if status == 404 && failure.message.starts_with("path /") => {
                 let message = format!("{server} does not support this request: {}", failure.message);
                 Error::new(ErrorKind::Unsupported, message).into()

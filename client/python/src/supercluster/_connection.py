@@ -173,7 +173,7 @@ class Connection:
             body = self.read()
             if body.get("kind") == "not-found" and body["message"].startswith("path "):
                 # This must not be mistaken for a missing entry.
-                body.update(kind="unsupported", hint="check the URL and the version of the server")
+                body.update(kind="unsupported", hint="check the URL of the server")
             if body.get("kind"):
                 return self._error(body)
         # The response is from a proxy or from another program.

@@ -154,23 +154,16 @@ class Registration:
         request_id = uuid.uuid4().hex
         query = {**self._scope, "options.request_id": request_id}
         if drain:
-            query["drain"] = f"{drain:.3f}s"
+            query |= {"drain": f"{drain:.3f}s", "handover": "true"}
         instance = quote(self.instance, safe="")
         path = f"/api/v1/services/{self.service}/instances/{instance}?{urlencode(query)}"
-
-        def delete(path: str) -> None:
-            self._transport.call(
-                "DELETE", path, None, Connection.read, timeout=timeout, request_id=request_id
-            )
-
         with self._registering:
             if self._removed:
                 return
             with contextlib.suppress(NotFoundError):
-                try:
-                    delete(f"{path}&handover=true" if drain else path)
-                except InvalidError:  # Release 0.3.0 does not know the parameter.
-                    delete(path)
+                self._transport.call(
+                    "DELETE", path, None, Connection.read, timeout=timeout, request_id=request_id
+                )
             self._removed = True
             self._active.discard(self)
 

@@ -91,9 +91,9 @@ fn closing_interrupts_a_call() {
 }
 
 #[test]
-fn a_server_without_subscriptions_is_not_a_missing_entry() {
-    let old = serve(|e| e.respond(404, json!({"kind": "not-found", "message": "path /api/v1/subscribe not found"})));
-    assert_eq!(kind(Client::new(old).unwrap().watch_or("a", 1)), ErrorKind::Unsupported);
+fn a_wrong_path_is_not_a_missing_entry() {
+    let url = serve(|e| e.respond(404, json!({"kind": "not-found", "message": "path /x/api/v1/subscribe not found"})));
+    assert_eq!(kind(Client::new(url + "/x").unwrap().watch_or("a", 1)), ErrorKind::Unsupported);
 }
 
 #[test]
