@@ -35,7 +35,7 @@ let listable: Record<string, Promise<Answer[]> | undefined> = {};
 
 async function send(checks: Check[]): Promise<Answer[]> {
   const options = { body: { checks }, repeatable: true };
-  const { allowed, partial = [] } = await request<BatchCheckAccessResponse>("POST", "/access-checks", options);
+  const { allowed, partial } = await request<BatchCheckAccessResponse>("POST", "/access-checks", options);
   return allowed.map((all, index) => partial.find(({ check }) => check === index) ?? all);
 }
 

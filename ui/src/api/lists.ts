@@ -3,7 +3,7 @@ import { limitOf, listableNames, type Where } from "./access.svelte";
 import { api, ApiError, listAll, segment, type Params } from "./http";
 import type { GetResourceResponse, ListResourcesResponse, Resource } from "./types";
 
-/** Adds `allowed_only` to the parameters of a list if the user needs it. Release 0.3.0 rejects it. */
+/** Adds `allowed_only` to the parameters of a list if the user needs it. */
 export async function allowedOnly(kind: string, params: Where & Params): Promise<Params> {
   return { ...params, allowed_only: !!(await listableNames(kind, params)) };
 }

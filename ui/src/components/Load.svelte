@@ -4,11 +4,11 @@
   import type { Query } from "../api/query.svelte";
   import ErrorNote from "./ErrorNote.svelte";
 
-  let { query, children }: { query: Query<T>; children: Snippet<[T]> } = $props();
+  let { query, children }: { query: Query<T>; children?: Snippet<[T]> } = $props();
 </script>
 
 {#if query.data !== undefined}
-  {@render children(query.data)}
+  {@render children?.(query.data)}
 {:else if query.error}
   <ErrorNote error={query.error} retry={() => query.refresh()} />
 {:else}

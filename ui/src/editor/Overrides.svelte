@@ -17,7 +17,7 @@
     try {
       return await listAll("/overrides", { ...scope }, (page: ListOverridesResponse) => page.overrides);
     } catch (error) {
-      if (ApiError.from(error).kind === "not-found") return []; // release 0.3.0 has no such route
+      if (ApiError.from(error).kind === "not-found") return []; // the page itself reports a missing namespace
       throw error;
     }
   }

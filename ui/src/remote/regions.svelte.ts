@@ -24,9 +24,7 @@ export const regions = new Regions();
 
 export async function listPlacements(tenant?: string): Promise<ListPlacementsResponse> {
   try {
-    // Release 0.3.0 reports no changes.
-    const { placements, changes = [] } = await api.get<ListPlacementsResponse>("/federation/placements", { tenant });
-    return { placements, changes };
+    return await api.get<ListPlacementsResponse>("/federation/placements", { tenant });
   } catch (error) {
     if (ApiError.from(error).kind === "unsupported") return { placements: [], changes: [] }; // no identity
     throw error;

@@ -64,7 +64,6 @@
       confirm: "Revoke",
       destructive: true,
       command: () => cli("token", "revoke", idOf(token), ["--api", token.api], scopeFlags({ tenant, namespace })),
-      // An older server would take the bare name of an etcd user for that of a native token.
       run: () =>
         api.delete(`/tokens/${token.accessor || `user/${segment(token.name)}`}`, { tenant, namespace, api: token.api }),
       done: `The ${noun} was revoked.`,

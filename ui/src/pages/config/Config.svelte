@@ -1,6 +1,6 @@
 <script lang="ts">
   import { maySome } from "../../api/access.svelte";
-  import { ApiError, listAll } from "../../api/http";
+  import { listAll } from "../../api/http";
   import { listResources, noneTitle } from "../../api/lists";
   import { query } from "../../api/query.svelte";
   import type { ListConfigsResponse } from "../../api/types";
@@ -28,15 +28,9 @@
 
   async function list(where: { tenant: string; namespace: string }) {
     const rows = (page: ListConfigsResponse) => page.configs.map(asResource);
-    const found = await listResources("config", where, async (prefix) => {
-      const params = { ...where, prefix, keys_only: true };
-      try {
-        return await listAll("/config", { ...params, ignore_overrides: true }, rows);
-      } catch (error) {
-        if (ApiError.from(error).field !== "ignore_overrides") throw error;
-        return listAll("/config", params, rows); // release 0.3.0 has no such parameter
-      }
-    });
+    const found = await listResources("config", where, (prefix) =>
+      listAll("/config", { ...where, prefix, keys_only: true, ignore_overrides: true }, rows),
+    );
     return found.flatMap(({ config }) => config ?? []);
   }
   const listable = $derived(maySome("list", "config"));

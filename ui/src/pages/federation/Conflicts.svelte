@@ -1,4 +1,4 @@
-<!-- The conditions that concern the whole region: a fence, isolation and disagreements. -->
+<!-- The conditions that concern the whole region: a fence, isolation and other problems. -->
 <script lang="ts">
   import type { GetFederationResponse } from "../../api/types";
   import Name from "../../components/Name.svelte";
@@ -7,9 +7,6 @@
   import Actions from "./Actions.svelte";
 
   let { status }: { status: GetFederationResponse } = $props();
-
-  // Servers up to release 0.3.0 list only disagreements.
-  const problems = $derived(status.problems ?? []);
 </script>
 
 {#if status.fence === "FENCE_CLONE" || status.fence === "FENCE_HEALING"}
@@ -35,10 +32,4 @@
     <strong>This region cannot reach any other region.</strong> It keeps serving its copies of their records. Check its network.
   </p>
 {/if}
-{#if problems.length}<Actions {problems} />{/if}
-{#each problems.length ? [] : status.disagreements as { region, about, problem }, i (i)}
-  <p class="note warning">
-    <strong><Name value={region} /> disagrees about <Name value={about} />.</strong>
-    <Message text={problem} />
-  </p>
-{/each}
+{#if status.problems.length}<Actions problems={status.problems} />{/if}

@@ -21,7 +21,6 @@
   // The proxy is a new object after each poll, which must not repeat the reads.
   const { tenant, namespace, role, gateway: name } = $derived(proxy);
   const status = $derived(proxyState(proxy));
-  const unreported = $derived(proxy.role !== "grpc" && !name && !proxy.listen && !proxy.service);
   const gateway = query(() => (name ? readGateway({ tenant, namespace }, name) : Promise.resolve(null)), {
     on: (change) => change.kind === "gateway" && change.name === name,
   });
@@ -54,9 +53,7 @@
     It may still use an earlier one. <a href={withParams({ tab: "" })}>See its status</a>
   </p>
 {/if}
-{#if unreported}
-  <p class="note">The server of this proxy runs an earlier release, which does not report what the proxy serves.</p>
-{:else if gateway.error?.kind === "not-found"}
+{#if gateway.error?.kind === "not-found"}
   <p class="note warning">The proxy serves the gateway {name}, which does not exist.</p>
 {:else}
   <Load query={gateway}>

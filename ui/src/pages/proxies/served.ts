@@ -17,7 +17,7 @@ export async function readGateway(where: Namespace, name: string): Promise<Gatew
 }
 
 /** Returns the local ports of a sidecar. */
-export const upstreamsOf = ({ upstreams = [] }: Proxy): { address: string; to: Destination }[] =>
+export const upstreamsOf = ({ upstreams }: Proxy): { address: string; to: Destination }[] =>
   upstreams.map((text) => {
     const [name, address] = text.split("=");
     const [service, namespace, port = ""] = name.split(".");

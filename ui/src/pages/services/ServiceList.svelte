@@ -102,7 +102,7 @@
       </label>
     </div>
     {#if !list}
-      <Load query={first}><Empty title="This server cannot filter services">Upgrade it, then reload.</Empty></Load>
+      <Load query={first} />
     {:else if list.rows.length}
       <ServiceRows bind:this={table} rows={list.rows} {copies} {allNamespaces} filter="{health} {text}" />
     {:else if text || health}
