@@ -75,7 +75,7 @@ func upgradeCheckCommand(a *cli.App) *cobra.Command {
 		Long: `Show which node to upgrade next and whether it is safe to stop. The next node is one that does not run the version of
 this binary; the leader comes last. It is safe to stop, and the exit code is 0, if all other nodes are up to date and
 form a majority, and no member is joining or leaving. A voter does not wait for standbys and read replicas.
-The check fails if the region has not finished its upgrade to the previous release.
+The check fails if the region, or a peer, has not finished its upgrade to the previous release.
 
 Until the upgrade is finished, it also lists the records that a changed default affects, each with the command that
 keeps the former behavior or adapts to the new one. It fails if it cannot read them all, unless --force is set.
@@ -245,6 +245,15 @@ func (v *upgradeVerdict) nextNode(version string) string {
 		}
 	}
 	return ""
+}
+
+// judgePeers stops an upgrade that would end the link to a peer. The level of a link is 0 until it has been up.
+func (v *upgradeVerdict) judgePeers(links []*pb.Link) {
+	for _, l := range links {
+		if e, tooOld := fault.As(floor.CheckPeer(l.GetFeatureLevel())); tooOld && l.GetFeatureLevel() > 0 {
+			v.OK, v.Next, v.Verdict, v.hint = false, "", fmt.Sprintf("peer %s: %s", l.GetRegion(), e.Message), e.Hint
+		}
+	}
 }
 
 // judge decides whether a node may stop; without a name, the next one that runs another version.

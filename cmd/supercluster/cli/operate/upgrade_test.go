@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/roster"
+	"supercluster/upgrade/floor"
 )
 
 func TestUpgradeCheck_Order(t *testing.T) {
@@ -26,6 +28,17 @@ func TestUpgradeCheck_Order(t *testing.T) {
 		if v.judge(tt.asked, "new"); !strings.HasPrefix(v.Verdict, tt.want) || v.OK == strings.HasPrefix(tt.want, "no ") {
 			t.Errorf("%+v: %+v", tt, v)
 		}
+	}
+}
+
+func TestUpgradeCheck_OlderPeer(t *testing.T) {
+	v := upgradeVerdict{OK: true, Next: "n1"}
+	if v.judgePeers([]*pb.Link{{Region: "away"}, {Region: "west", FeatureLevel: floor.Level}}); !v.OK {
+		t.Errorf("with current peers: %+v", v)
+	}
+	v.judgePeers([]*pb.Link{{Region: "east", FeatureLevel: floor.Level - 1}})
+	if v.OK || v.Next != "" || !strings.HasPrefix(v.Verdict, "peer east: a region on release 0.4.0") {
+		t.Errorf("with an older peer: %+v", v)
 	}
 }
 
