@@ -23,6 +23,18 @@ type Result struct {
 // Passed reports whether the checker decided that nothing is wrong.
 func (r *Result) Passed() bool { return r.Violated == 0 && r.Undecided == "" }
 
+// String describes the result in a line.
+func (r *Result) String() string {
+	text := fmt.Sprintf("%s: %d examined", r.Name, r.Examined)
+	switch {
+	case r.Violated > 0:
+		return fmt.Sprintf("%s, %d violations, such as: %s", text, r.Violated, r.Examples[0])
+	case r.Undecided != "":
+		return text + ", undecided: " + r.Undecided
+	}
+	return text
+}
+
 func (r *Result) violated(format string, args ...any) {
 	r.Violated++
 	if len(r.Examples) < maxExamples {

@@ -17,34 +17,41 @@ func (c *client) write(ctx context.Context, s Server, kind string, steps ...hist
 }
 
 // send sends a write, and again under its request id, to any server, when nobody knows how it ended.
-func (c *client) send(ctx context.Context, s Server, call *history.Call) {
+func (c *client) send(ctx context.Context, s Server, call *history.Call) (acknowledged bool) {
+	scripted, began := c.site.run.scripted, time.Now()
+	if scripted {
+		ctx = context.WithoutCancel(ctx)
+	}
 	c.count++
 	w := &Write{Call: call, RequestID: fmt.Sprintf("%d-%d", c.number, c.count), Seen: c.seen}
 	log, pace := c.site.run.Log, &c.site.run.tier.Pace
 	id := log.Invoke(c.number, c.site.name, s.Name(), *call)
 	var unknown error
 	discard := pace.DiscardOneIn > 0 && c.random.IntN(pace.DiscardOneIn) == 0
-	for deadline := time.Now().Add(pace.KnowIn); s != nil; s = c.server() {
+	for deadline := began.Add(pace.KnowIn); s != nil; s = c.server() {
 		asking, cancel := context.WithTimeout(ctx, pace.Ask)
 		refused, revision, err := s.Write(asking, w)
 		cancel()
-		if err == nil && discard {
+		if err == nil && (discard || c.site.discard.Load()) {
 			err, discard = errDiscarded, false
 		}
 		if err == nil {
 			c.seen = max(c.seen, revision)
 			log.OK(id, s.Name(), history.Answer{Refused: refused, Revision: revision})
-			return
+			c.site.count(began, true)
+			return true
 		}
-		if nothingDone(err) && unknown == nil {
+		if nothingDone(err) && unknown == nil && !scripted {
 			log.Fail(id, err)
-			return
+			return false
 		}
 		if unknown = err; time.Now().After(deadline) || !Pause(ctx, pace.AskAgain) {
 			break
 		}
 	}
 	log.Unknown(id, unknown)
+	c.site.count(began, false)
+	return false
 }
 
 // nothingDone says that a write surely did not happen: the promise of these kinds of error.

@@ -4,10 +4,17 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
 	"supercluster/chaos/history"
+)
+
+// The number of a client is part of its values and request IDs. Each site has a range of numbers, and Site.Insert uses higher ones.
+const (
+	clientsPerSite = 100
+	firstInserter  = 100 * clientsPerSite
 )
 
 // client is one client of a region.
@@ -20,12 +27,15 @@ type client struct {
 	seen   uint64 // the highest revision that it was answered in this life of its region
 }
 
+func (s *Site) newClient(number int) *client {
+	return &client{site: s, number: number, random: rand.New(rand.NewPCG(s.run.Plan.Seed, uint64(number-clientsPerSite)))}
+}
+
 // clients runs those of all regions until ctx ends.
 func (r *Run) clients(ctx context.Context) {
 	var all sync.WaitGroup
-	for i, s := range r.sites {
-		for n := range r.Plan.Workload.Clients {
-			c := &client{site: s, number: 100*(i+1) + n, random: rand.New(rand.NewPCG(r.Plan.Seed, uint64(100*i+n)))}
+	for _, s := range r.sites {
+		for _, c := range s.clients {
 			all.Go(func() { c.run(ctx) })
 		}
 	}
@@ -64,6 +74,8 @@ func (c *client) one(ctx context.Context, s Server) {
 	switch kind := w.Pick(c.random.IntN(w.Sum())); kind {
 	case history.CallPut:
 		c.write(ctx, s, kind, c.put(key))
+	case history.CallInsert:
+		c.insert(ctx, s)
 	case history.CallConfig:
 		c.write(ctx, s, kind, c.put(levelOf(c.site.name)))
 	case history.CallDelete:
@@ -99,7 +111,14 @@ func (c *client) keys(group string) (all []string) {
 // put makes a step with a value that nobody else writes.
 func (c *client) put(key string) history.Step {
 	c.count++
-	return history.Step{Do: history.DoPut, Key: key, Value: fmt.Sprintf("%d.%d", c.number, c.count)}
+	padding := strings.Repeat("-", c.site.run.Plan.Workload.Padding)
+	return history.Step{Do: history.DoPut, Key: key, Value: fmt.Sprintf("%d.%d%s", c.number, c.count, padding)}
+}
+
+// insert writes a new key, which shows until the end whether the write was kept.
+func (c *client) insert(ctx context.Context, s Server) (acknowledged bool) {
+	step := c.put(insertedBy(c.site.name, c.number, c.count))
+	return c.send(ctx, s, &history.Call{Kind: history.CallInsert, Steps: []history.Step{step}})
 }
 
 // swap reads a key and writes it if it still has that value then.

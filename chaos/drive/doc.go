@@ -6,5 +6,7 @@
 // have. The driver never looks behind that, so the same is asked, written down and judged whatever the world is made of. It
 // owns no rules of its own: plans are package schedule's, judgement is package check's, the report is package report's.
 //
+// A Script lends the same clients, watches and checkers to a scenario that has its own faults and time line.
+//
 // A Scene belongs to one goroutine. A Run, a Site and what a World gives are used by all clients, watches and nemeses at once.
 package drive

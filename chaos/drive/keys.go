@@ -26,6 +26,10 @@ func groupOf(region string, n int) string { return fmt.Sprintf("%s%s/g%d/", Conf
 
 func levelOf(region string) string { return ConfigKey + region + "/app/level" }
 
+func insertedBy(region string, client, n int) string {
+	return fmt.Sprintf("%s%s/app/inserted/%d-%d", ConfigKey, region, client, n)
+}
+
 func keyIn(group string, n int) string { return fmt.Sprintf("%sk%d", group, n) }
 
 func instancesOf(region string) string { return ServiceKey + Service(region) + "/" }

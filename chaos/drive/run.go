@@ -23,9 +23,12 @@ type Run struct {
 	Log  *history.Log
 
 	tier     *Tier
+	scripted bool    // see Script
 	sites    []*Site // of the regions of the plan, in their order
 	watchers []*watcher
 	stuck    atomic.Bool // something did not come back after a fault
+
+	inserters atomic.Int64 // counts the calls of Site.Insert
 }
 
 // live starts a world and leads it through the plan; an error means that the run proves nothing.
@@ -38,13 +41,11 @@ func (r *Run) live(ctx context.Context, w World) error {
 		return fmt.Errorf("the regions did not start: %w", err)
 	}
 	for i, region := range w.Regions() {
-		site := &Site{Region: region, run: r}
 		if store, ok := region.(Store); ok {
-			site.name = store.StoreName()
+			r.addSite(store.StoreName(), region)
 		} else {
-			site.name = r.Plan.Regions[i].Name
+			r.addSite(r.Plan.Regions[i].Name, region)
 		}
-		r.sites = append(r.sites, site)
 	}
 	if err := r.watch(ctx); err != nil {
 		return err
@@ -54,16 +55,11 @@ func (r *Run) live(ctx context.Context, w World) error {
 
 // phases are warm, faults, heal and final.
 func (r *Run) phases(ctx context.Context, w World) error {
-	watching, endWatches := context.WithCancel(ctx)
+	defer start(ctx, r.watches)()
 	writing, endWrites := context.WithCancel(ctx)
-	var writers, readers sync.WaitGroup
-	defer readers.Wait()
-	defer endWatches()
+	var writers sync.WaitGroup
 	defer writers.Wait()
 	defer endWrites()
-	for _, one := range r.watchers {
-		readers.Go(func() { one.run(watching) })
-	}
 	writers.Go(func() { r.clients(writing) })
 	writers.Go(func() { r.holders(writing) })
 	if !Pause(ctx, r.Plan.Phases.Warm.Duration()) {
@@ -126,7 +122,7 @@ func (r *Run) final(ctx context.Context, w World) error {
 		return err
 	}
 	for _, s := range r.sites {
-		at, err := s.read(ctx)
+		state, err := s.read(ctx)
 		if err != nil {
 			return fmt.Errorf("the last read of %s: %w", s.name, err)
 		}
@@ -134,13 +130,13 @@ func (r *Run) final(ctx context.Context, w World) error {
 		if err != nil {
 			return fmt.Errorf("the last read of the keys of %s: %w", s.name, err)
 		}
-		_ = s.Shown(ctx, max(at, keysAt))
+		_ = s.Shown(ctx, max(state.Revision, keysAt))
 	}
 	return ctx.Err()
 }
 
 // read writes down all that clients wrote and a region has: nobody writes.
-func (s *Site) read(ctx context.Context) (uint64, error) {
+func (s *Site) read(ctx context.Context) (*history.State, error) {
 	var out *history.State
 	err := Wait(ctx, s.run.Plan.Phases.Final.Duration(), "a read", func(ctx context.Context) string {
 		var err error
@@ -150,8 +146,8 @@ func (s *Site) read(ctx context.Context) (uint64, error) {
 		return ""
 	})
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	s.run.Log.Add(history.Line{Type: history.Stated, Region: s.name, State: out})
-	return out.Revision, nil
+	return out, nil
 }

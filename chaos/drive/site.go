@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"supercluster/chaos/history"
@@ -17,10 +18,39 @@ type Site struct {
 	name string
 	gate sync.RWMutex // held for writing while no client may ask
 
+	clients []*client
+	discard atomic.Bool // see DiscardResponses
+
 	mu   sync.Mutex
 	life int
 	slow func() time.Duration // how long its watches wait before they read on; nil: they do not
 	lag  uint64               // how many revisions they were behind then
+
+	acknowledged, unknown int       // writes
+	newest                time.Time // the latest start of an acknowledged write
+}
+
+func (r *Run) addSite(name string, region Region) *Site {
+	s := &Site{Region: region, run: r, name: name}
+	r.sites = append(r.sites, s)
+	for n := range r.Plan.Workload.Clients {
+		s.clients = append(s.clients, s.newClient(clientsPerSite*len(r.sites)+n))
+	}
+	return s
+}
+
+// count notes the outcome of a write.
+func (s *Site) count(began time.Time, acknowledged bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !acknowledged {
+		s.unknown++
+		return
+	}
+	s.acknowledged++
+	if began.After(s.newest) {
+		s.newest = began
+	}
 }
 
 // Site finds a region by its name; it is there once the world has started.

@@ -38,6 +38,15 @@ func (r *Run) watch(ctx context.Context) error {
 	return nil
 }
 
+// watches runs all watches until ctx ends.
+func (r *Run) watches(ctx context.Context) {
+	var all sync.WaitGroup
+	for _, w := range r.watchers {
+		all.Go(func() { w.run(ctx) })
+	}
+	all.Wait()
+}
+
 // run watches until ctx ends.
 func (w *watcher) run(ctx context.Context) {
 	for ctx.Err() == nil {

@@ -3,26 +3,35 @@ package federation
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/drive"
 	"supercluster/chaos/fleet"
+	"supercluster/chaos/history"
+	"supercluster/chaos/insist"
+	"supercluster/chaos/internal/remote"
+	"supercluster/chaos/schedule"
+	"supercluster/chaos/tally"
 	"supercluster/chaos/wan"
 	"supercluster/test/testutil/procs"
 )
 
-// askEvery is how often is asked while waiting: the servers need the processors.
-const askEvery = 10 * time.Millisecond
+const (
+	askEvery = 10 * time.Millisecond // while waiting: the servers need the processors
+	tryFor   = 1 * time.Second       // one question about a server
+	giveUp   = 15 * time.Second      // after it the outcome of a write is unknown
+	pause    = 12 * time.Millisecond // between the writes of one client: the run is about faults, not load
+	backOff  = 20 * time.Millisecond // between attempts, and between watches
+)
 
 // killing is the first part.
 type killing struct {
 	*runner
 	fleet   *fleet.Fleet
-	authors []*author
-	readers []*reader
+	servers []*insist.Servers // of each region
 	// From each kill until records go both ways again: of servers that were started again, and of those that were not.
 	flows, deadFlows []time.Duration
 }
@@ -47,34 +56,51 @@ func (r *runner) killing(ctx context.Context) error {
 	if err := k.fleet.Join(starting); err != nil {
 		return err
 	}
-	for _, region := range k.fleet.Regions {
-		k.authors = append(k.authors, newAuthor(region))
-		k.readers = append(k.readers, newReader(region))
+	return k.underLoad(ctx)
+}
+
+// underLoad kills servers while each region has three writers and a watch, and checks their history once the regions are equal.
+func (k *killing) underLoad(ctx context.Context) error {
+	script := drive.NewScript(1, schedule.Workload{Clients: 3, Groups: 1, Keys: 3, Watches: 1, Mix: []schedule.Weight{
+		{Kind: history.CallPut, Weight: 1}, {Kind: history.CallService, Weight: 1}, {Kind: history.CallInsert, Weight: 2},
+	}}, drive.Pace{Ask: tryFor, KnowIn: giveUp, AskAgain: backOff, RestLeast: pause, RestMost: pause, Follow: time.Minute, Resume: backOff})
+	for _, r := range k.fleet.Regions {
+		script.Add(r.Name, &remote.Region{Run: script.Run, Name: r.Name, Nodes: r.Nodes, Conns: r.Conns})
+		k.servers = append(k.servers, &insist.Servers{Conns: r.Conns, GiveUp: giveUp})
 	}
-	writing, stopWriting := context.WithCancel(ctx)
-	defer stopWriting()
-	reading, stopReading := context.WithCancel(ctx)
-	defer stopReading()
-	var writers, readers sync.WaitGroup
-	for i := range k.authors {
-		writers.Go(func() { k.authors[i].run(writing) })
-		readers.Go(func() { k.readers[i].run(reading) })
-	}
-	err = k.rounds(ctx)
-	stopWriting()
-	writers.Wait()
-	if err == nil {
-		err = k.equal(ctx)
-	}
-	if err == nil {
-		err = k.caughtUp(ctx)
-	}
-	stopReading()
-	readers.Wait()
+	stopWatching, err := script.Watch(ctx)
 	if err != nil {
 		return err
 	}
-	return k.judge(ctx)
+	defer stopWatching()
+	stopWriting := script.Write(ctx)
+	err = k.rounds(ctx)
+	stopWriting()
+	if err != nil {
+		return err
+	}
+	begin := time.Now()
+	for _, r := range k.fleet.Regions {
+		err := r.Equal(ctx, time.Minute)
+		took := time.Since(begin).Round(time.Millisecond)
+		k.Check(err == nil, "%s is equal to its sources by digest (after %v)%s", r.Name, took, tally.Because(err))
+	}
+	k.Check(len(k.flows)+len(k.deadFlows) == k.kills, "records went both ways again after each of %d kills: %s, and %s", k.kills,
+		spread("started again", k.flows), spread("stayed dead", k.deadFlows))
+	return script.Judge(ctx, &k.Tally)
+}
+
+func spread(what string, all []time.Duration) string {
+	slices.Sort(all)
+	if len(all) == 0 {
+		return "none " + what
+	}
+	return fmt.Sprintf("%d %s (p50 %v, max %v)", len(all), what, all[len(all)/2].Round(time.Millisecond), all[len(all)-1].Round(time.Millisecond))
+}
+
+// put writes an entry that is not part of the history.
+func (k *killing) put(region int, name, requestID, value string) error {
+	return k.servers[region].Ask(rand.IntN, insist.Put(name, value, requestID))
 }
 
 // victims are whom a round kills: the server that sends a region's records to the next region, the one that takes over
@@ -100,7 +126,7 @@ func (k *killing) rounds(ctx context.Context) error {
 		// Most are started again once the region writes without them, as a supervisor does: then the peers hear at once that
 		// their connections are gone. The others stay dead until the peers found that out by themselves.
 		dead := k.dead > 0 && n%k.dead == k.dead-1
-		if err := k.authors[region].put(r.Name+"/after", fmt.Sprintf("after-%d", n), fmt.Sprint(n)); err != nil {
+		if err := k.put(region, r.Name+"/after", fmt.Sprintf("after-%d", n), fmt.Sprint(n)); err != nil {
 			return fmt.Errorf("a write after the %s of %s was killed: %w", victim.name, r.Name, err)
 		}
 		if !dead {
@@ -138,7 +164,7 @@ func (k *killing) rounds(ctx context.Context) error {
 func (k *killing) back(ctx context.Context, region int) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return k.authors[region].servers.CaughtUp(ctx, k.fleet.Regions[region].Servers...)
+	return k.servers[region].CaughtUp(ctx, k.fleet.Regions[region].Servers...)
 }
 
 // exporter is the server of a region that the next region's leader is connected to.
@@ -180,7 +206,7 @@ func links(ctx context.Context, r *fleet.Region) *pb.ListLinksResponse {
 }
 
 func (k *killing) leader(ctx context.Context, region int) (int, error) {
-	return k.authors[region].servers.Leader(ctx)
+	return k.servers[region].Leader(ctx)
 }
 
 // flow waits until what is written in a region comes to every other one, and the other way round. It names what was waited
@@ -191,7 +217,7 @@ func (k *killing) flow(ctx context.Context, region, round int) (last string, err
 	var longest time.Duration
 	for i, from := range k.fleet.Regions {
 		name, value := from.Name+"/flow", fmt.Sprintf("%d-%d", round, i)
-		if err := k.authors[i].put(name, fmt.Sprintf("flow-%s-%d", from.Name, round), value); err != nil {
+		if err := k.put(i, name, fmt.Sprintf("flow-%s-%d", from.Name, round), value); err != nil {
 			return "", fmt.Errorf("a write in %s: %w", from.Name, err)
 		}
 		for j, to := range k.fleet.Regions {

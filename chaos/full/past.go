@@ -31,7 +31,7 @@ const (
 func (w *world) still(ctx context.Context, s *site) error {
 	s.clients().Hold()
 	drive.Pause(ctx, askFor) // what was given up may still be under way
-	at, err := s.revision(ctx)
+	at, err := s.remote().Revision(ctx)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (w *world) healed(ctx context.Context, s *site, before, least uint64) (stri
 			return "", err
 		}
 	}
-	at, err := s.revision(ctx)
+	at, err := s.remote().Revision(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -304,6 +304,7 @@ func (s *site) note(ctx context.Context, key, value string) {
 // unheard writes to a copy that stopped, and demands that no other region shows it.
 func (w *world) unheard(ctx context.Context, stopped *site) error {
 	key := stopped.Name + "/copy/unheard"
+	local := &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL}
 	stopped.note(ctx, key, "x")
 	drive.Pause(ctx, 2*time.Second)
 	for _, s := range w.sites {

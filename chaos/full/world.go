@@ -16,6 +16,7 @@ import (
 	"supercluster/chaos/disk"
 	"supercluster/chaos/drive"
 	"supercluster/chaos/fleet"
+	"supercluster/chaos/internal/remote"
 	"supercluster/chaos/lan"
 	"supercluster/chaos/wan"
 	"supercluster/test/testutil/procs"
@@ -62,9 +63,13 @@ func (p *programs) world(run *drive.Run) (drive.World, error) {
 // Regions gives all, in the order of the plan.
 func (w *world) Regions() (all []drive.Region) {
 	for _, s := range w.sites {
-		all = append(all, s)
+		all = append(all, region{s.remote(), s})
 	}
 	return all
+}
+
+func (s *site) remote() *remote.Region {
+	return &remote.Region{Run: s.world.run, Name: s.Name, Nodes: s.Nodes, Conns: s.Conns}
 }
 
 // Start starts everything, on networks and disks that can fail.

@@ -59,6 +59,7 @@ const (
 	CallDelete  = "delete"
 	CallCAS     = "cas"
 	CallTxn     = "txn"
+	CallInsert  = "insert"  // a put of a key that no other call writes
 	CallConfig  = "config"  // a write of configuration
 	CallService = "service" // a write of a service's instance
 	CallLookup  = "lookup"  // a read of what another region wrote
@@ -86,6 +87,8 @@ func (c *Call) Writes() bool {
 type Entry struct {
 	Key   string `json:"key"`
 	Value string `json:"value,omitempty"`
+	// Version counts the writes of the key. It is optional, and only in a State.
+	Version uint64 `json:"version,omitempty"`
 }
 
 // What a step does.

@@ -19,6 +19,7 @@ type Log struct {
 	mu    sync.Mutex
 	begin time.Time
 	next  uint64
+	lines []Line // if out is nil
 	out   *bufio.Writer
 	file  io.Closer
 	err   error
@@ -31,6 +32,16 @@ func Create(path string) (*Log, error) {
 		return nil, fmt.Errorf("make the history file: %w", err)
 	}
 	return &Log{begin: time.Now(), out: bufio.NewWriterSize(f, 1<<16), file: f}, nil
+}
+
+// InMemory starts a history that has no file, and need not be closed.
+func InMemory() *Log { return &Log{begin: time.Now()} }
+
+// Lines returns what a history in memory has so far. The caller must not change it.
+func (l *Log) Lines() []Line {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lines
 }
 
 // Now is the time in the history, in nanoseconds.
@@ -75,6 +86,14 @@ func (l *Log) Add(line Line) {
 
 func (l *Log) write(line *Line) {
 	line.At = int64(time.Since(l.begin))
+	if l.out == nil {
+		l.lines = append(l.lines, *line)
+		return
+	}
+	l.encode(line)
+}
+
+func (l *Log) encode(line *Line) {
 	b, err := json.Marshal(line)
 	if err == nil {
 		_, err = l.out.Write(append(b, '\n'))
@@ -89,6 +108,18 @@ func (l *Log) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return errors.Join(l.err, l.out.Flush(), l.file.Close())
+}
+
+// Write creates a history file.
+func Write(path string, lines []Line) error {
+	l, err := Create(path)
+	if err != nil {
+		return err
+	}
+	for i := range lines {
+		l.encode(&lines[i])
+	}
+	return l.Close()
 }
 
 // Read reads a history file.

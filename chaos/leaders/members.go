@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/chaos/insist"
 	"supercluster/chaos/tally"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
@@ -33,7 +31,7 @@ type lifetime struct {
 	runner
 	released string
 
-	// Guarded by writers.mu.
+	mu              sync.Mutex // guards the fields below
 	doing, pausedIn string
 	lastAck         time.Time
 	pause           time.Duration
@@ -59,41 +57,27 @@ func (l *lifetime) run(ctx context.Context) (err error) {
 		fmt.Println("SKIP the upgrade: there is no released version; run `tools/released.sh bin/supercluster-previous`")
 		first, acts = l.binary, acts[1:]
 	}
-	if l.group, err = procs.NewGroup(); err != nil {
+	defer l.close()
+	if err := l.start(ctx, first, 2); err != nil {
 		return err
 	}
-	defer l.group.Close()
-	if l.region, err = l.group.StartRegion(ctx, first, 3); err != nil {
+	if err := l.startEnvoy(ctx, first); err != nil {
 		return err
 	}
-	if l.writers, err = newWriters(l.region); err != nil {
-		return err
-	}
-	defer l.writers.close()
-	if l.proxy, err = startProxy(ctx, l.group, l.region, first, procs.FindEnvoy(l.envoy, ".")); err != nil {
-		return err
-	}
-	if l.proxy == nil && os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-		l.Check(false, "there is no Envoy: run `make tools`, or set ENVOY_BIN")
-	}
-	loading, stop := context.WithCancel(ctx)
-	var load sync.WaitGroup
-	load.Go(func() { l.writeSteadily(loading) })
-	load.Go(func() { l.writers.run(loading, 2) })
-	load.Go(func() { l.proxy.run(loading) })
-	for i := 0; err == nil && i < len(acts); i++ {
-		err = acts[i](ctx)
-	}
+	writing, stop := context.WithCancel(ctx)
+	var steady sync.WaitGroup
+	steady.Go(func() { l.writeSteadily(writing) })
+	err = l.underLoad(ctx, acts...)
 	stop()
-	load.Wait()
+	steady.Wait()
 	if err != nil {
 		return err
 	}
 	l.Check(l.pause <= longestPause, "writes never paused for more than %v (max %v, at: %s)", longestPause, l.pause.Round(time.Millisecond), l.pausedIn)
-	l.Check(l.writers.unknown.Load() == 0, "%d writes failed for clients that know all three addresses", l.writers.unknown.Load())
-	l.judgeHistory()
+	_, failed := l.site.Writes()
+	l.Check(failed == 0, "%d writes failed for clients that know all three addresses", failed)
 	l.proxy.judge(&l.runner)
-	return l.judgeAcknowledged(ctx)
+	return l.script.Judge(ctx, &l.Tally)
 }
 
 // writeSteadily writes unique entries at writeRate, and notes the longest time without an acknowledgement.
@@ -107,23 +91,22 @@ func (l *lifetime) writeSteadily(ctx context.Context) {
 		waiting <- struct{}{}
 		writes.Go(func() {
 			defer func() { <-waiting }()
-			id := fmt.Sprint("steady-", i)
-			if l.writers.write(rand.New(rand.NewPCG(uint64(i), 2)), insist.Put("acked/"+id, id, id)) != nil {
+			if !l.site.Insert(ctx) {
 				return
 			}
-			l.writers.mu.Lock()
-			defer l.writers.mu.Unlock()
+			l.mu.Lock()
+			defer l.mu.Unlock()
 			if pause := time.Since(l.lastAck); pause > l.pause {
 				l.pause, l.pausedIn = pause, l.doing
 			}
-			l.writers.acked, l.lastAck = append(l.writers.acked, "acked/"+id), time.Now()
+			l.lastAck = time.Now()
 		})
 	}
 }
 
 func (l *lifetime) begin(format string, args ...any) {
-	l.writers.mu.Lock()
-	defer l.writers.mu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.doing = fmt.Sprintf(format, args...)
 	fmt.Println("    ", l.doing)
 }
@@ -198,7 +181,7 @@ func (l *lifetime) restartNext(ctx context.Context, what, binary, version string
 func (l *lifetime) awaitNode(ctx context.Context, i int, ok func(*pb.GetStatusResponse) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	conn := l.writers.servers.Conns[i]
+	conn := l.servers.Conns[i]
 	return procs.WaitUntil(ctx, "node "+l.region.Nodes[i], func(ctx context.Context) bool {
 		time.Sleep(backOff)
 		conn.ResetConnectBackoff()
@@ -209,7 +192,7 @@ func (l *lifetime) awaitNode(ctx context.Context, i int, ok func(*pb.GetStatusRe
 
 // replaceTwo kills the leader and replaces it, then another node.
 func (l *lifetime) replaceTwo(ctx context.Context) error {
-	leader, err := l.writers.servers.Leader(ctx)
+	leader, err := l.servers.Leader(ctx)
 	for n := 0; err == nil && n < 2; n++ {
 		i := (leader + n) % len(l.region.Nodes)
 		l.begin("kill and replace %s", l.region.Nodes[i])
@@ -224,7 +207,7 @@ func (l *lifetime) replaceTwo(ctx context.Context) error {
 func (l *lifetime) downAndUp(ctx context.Context) error {
 	var gone []int
 	for range 2 {
-		i, err := l.writers.servers.Leader(ctx)
+		i, err := l.servers.Leader(ctx)
 		if err != nil {
 			return err
 		}

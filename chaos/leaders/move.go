@@ -79,7 +79,7 @@ func (r *runner) moveEnvoy(ctx context.Context) error {
 
 // describeProxy returns the instances on each server, the recent requests and the end of Envoy's log.
 func (r *runner) describeProxy(ctx context.Context) (text string) {
-	for i, conn := range r.writers.servers.Conns {
+	for i, conn := range r.servers.Conns {
 		asking, stop := context.WithTimeout(ctx, tryFor)
 		answer, err := pb.NewRegistryServiceClient(conn).ListInstances(asking, &pb.ListInstancesRequest{Service: "web"})
 		stop()
@@ -93,7 +93,7 @@ func (r *runner) serverOfEnvoy(ctx context.Context, dead string) (node string, e
 	ctx, cancel := context.WithTimeout(ctx, followWithin)
 	defer cancel()
 	return node, procs.WaitUntil(ctx, "Envoy connected to a server that lives", func(ctx context.Context) bool {
-		for _, conn := range r.writers.servers.Conns {
+		for _, conn := range r.servers.Conns {
 			asking, stop := context.WithTimeout(ctx, tryFor)
 			answer, err := pb.NewProxyServiceClient(conn).GetProxy(asking, &pb.GetProxyRequest{Id: envoyID})
 			stop()
@@ -153,7 +153,7 @@ func (r *runner) replaceBackend(ctx context.Context) (string, error) {
 // ask asks one server after the other until one answers.
 func (r *runner) ask(do func(context.Context, pb.RegistryServiceClient) error) error {
 	asked := 0
-	return r.writers.servers.Ask(func(n int) int { asked++; return asked % n }, func(ctx context.Context, conn *grpc.ClientConn) error {
+	return r.servers.Ask(func(n int) int { asked++; return asked % n }, func(ctx context.Context, conn *grpc.ClientConn) error {
 		return do(ctx, pb.NewRegistryServiceClient(conn))
 	})
 }

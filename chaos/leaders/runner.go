@@ -4,17 +4,24 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"sort"
-	"strings"
+	"sync"
 	"time"
 
-	"github.com/anishathalye/porcupine"
-
-	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/chaos/drive"
 	"supercluster/chaos/history"
+	"supercluster/chaos/insist"
+	"supercluster/chaos/internal/remote"
+	"supercluster/chaos/schedule"
 	"supercluster/chaos/tally"
 	"supercluster/test/testutil/procs"
+)
+
+const (
+	tryFor  = 1 * time.Second       // one question about a server
+	giveUp  = 8 * time.Second       // after it the outcome of a write is unknown
+	backOff = 20 * time.Millisecond // between attempts
+	pause   = 4 * time.Millisecond  // between operations of one writer: the run is about faults, not load
 )
 
 // runner is one run: what it started and what it found.
@@ -24,73 +31,110 @@ type runner struct {
 
 	group   *procs.Group
 	region  *procs.Region
-	writers *writers
+	servers *insist.Servers
+	script  drive.Script
+	site    *drive.Site
 	proxy   *proxy
 	gaps    []time.Duration // from each kill to the first write that was sent after it and acknowledged
 }
 
-func (r *runner) run(ctx context.Context) error {
-	var err error
+// start starts a region of three nodes, and prepares its clients. The caller must call close, even after an error.
+func (r *runner) start(ctx context.Context, binary string, clients int) (err error) {
+	r.servers = &insist.Servers{GiveUp: giveUp}
 	if r.group, err = procs.NewGroup(); err != nil {
 		return err
 	}
-	defer r.group.Close()
-	starting, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	if r.region, err = r.group.StartRegion(starting, r.binary, 3); err != nil {
+	if r.region, err = r.group.StartRegion(ctx, binary, 3); err != nil {
 		return err
 	}
-	if r.writers, err = newWriters(r.region); err != nil {
+	if r.servers.Conns, err = r.region.ConnectEach(); err != nil {
 		return err
 	}
-	defer r.writers.close()
-	if r.proxy, err = startProxy(starting, r.group, r.region, r.binary, procs.FindEnvoy(r.envoy, ".")); err != nil {
+	r.script = drive.NewScript(1, schedule.Workload{Clients: clients, Groups: 12, Keys: 1, Mix: []schedule.Weight{
+		{Kind: history.CallPut, Weight: 3},
+		{Kind: history.CallGet, Weight: 3},
+		{Kind: history.CallCAS, Weight: 2},
+		{Kind: history.CallInsert, Weight: 2},
+	}}, drive.Pace{Ask: tryFor, KnowIn: giveUp, AskAgain: backOff, RestLeast: pause, RestMost: pause})
+	r.site = r.script.Add("dc1", &remote.Region{Run: r.script.Run, Name: "dc1", Nodes: r.region.Nodes, Conns: r.servers.Conns})
+	return nil
+}
+
+func (r *runner) close() {
+	for _, conn := range r.servers.Conns {
+		_ = conn.Close()
+	}
+	if r.group != nil {
+		r.group.Close()
+	}
+}
+
+// startEnvoy starts the proxy with the bootstrap of a binary. Without an Envoy, r.proxy is nil.
+func (r *runner) startEnvoy(ctx context.Context, binary string) (err error) {
+	if r.proxy, err = startProxy(ctx, r.group, r.region, binary, procs.FindEnvoy(r.envoy, ".")); err != nil {
 		return err
 	}
 	if r.proxy == nil && os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
 		r.Check(false, "there is no Envoy: run `make tools`, or set ENVOY_BIN")
 	}
+	return nil
+}
 
+// underLoad runs steps until one fails, while the clients write and requests go through the proxy.
+func (r *runner) underLoad(ctx context.Context, steps ...func(context.Context) error) error {
 	loading, stop := context.WithCancel(ctx)
-	done := make(chan struct{}, 2)
-	go func() { r.writers.run(loading, r.options.writers); done <- struct{}{} }()
-	go func() { r.proxy.run(loading); done <- struct{}{} }()
-	if err = r.killLeaders(ctx); err == nil {
-		err = r.moveEnvoy(ctx)
+	defer r.script.Write(loading)()
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	defer stop()
+	requests.Go(func() { r.proxy.run(loading) })
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
-	stop()
-	<-done
-	<-done
-	if err != nil {
+	return nil
+}
+
+func (r *runner) run(ctx context.Context) error {
+	starting, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	defer r.close()
+	if err := r.start(starting, r.binary, r.writers); err != nil {
+		return err
+	}
+	if err := r.startEnvoy(starting, r.binary); err != nil {
+		return err
+	}
+	if err := r.underLoad(ctx, r.killLeaders, r.moveEnvoy); err != nil {
 		return err
 	}
 	r.judgeGaps()
-	r.judgeHistory()
 	r.proxy.judge(r)
-	return r.judgeAcknowledged(ctx)
+	return r.script.Judge(ctx, &r.Tally)
 }
 
 // killLeaders kills the leader, waits until writes go on, starts it again and waits until it is back.
 func (r *runner) killLeaders(ctx context.Context) error {
 	for n := range r.kills {
-		i, err := r.writers.servers.Leader(ctx)
+		i, err := r.servers.Leader(ctx)
 		if err != nil {
 			return err
 		}
-		killed := r.writers.history.Now()
+		killed := time.Now()
 		if err := r.region.Servers[i].Kill(); err != nil {
 			return err
 		}
-		gone := func(context.Context) bool { return r.writers.lastAcked.Load() > killed }
+		gone := func(context.Context) bool { return r.site.WrittenSince(killed) }
 		waiting, cancel := context.WithTimeout(ctx, 30*time.Second)
 		err = procs.WaitUntil(waiting, "a write after the leader was killed", gone)
 		cancel()
 		if err != nil {
 			return err
 		}
-		gap := time.Duration(r.writers.history.Now() - killed)
+		gap := time.Since(killed)
 		r.gaps = append(r.gaps, gap)
-		fmt.Printf("     kill %2d: %s, writes go on after %v, %d operations so far\n", n+1, r.region.Nodes[i], gap.Round(time.Millisecond), r.writers.history.Len())
+		fmt.Printf("     kill %2d: %s, writes go on after %v\n", n+1, r.region.Nodes[i], gap.Round(time.Millisecond))
 		if err := r.region.Restart(i); err != nil {
 			return err
 		}
@@ -105,7 +149,7 @@ func (r *runner) killLeaders(ctx context.Context) error {
 func (r *runner) waitAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	return r.writers.servers.CaughtUp(ctx, r.region.Servers...)
+	return r.servers.CaughtUp(ctx, r.region.Servers...)
 }
 
 func (r *runner) judgeGaps() {
@@ -115,46 +159,4 @@ func (r *runner) judgeGaps() {
 	allowed := len(sorted) / 20
 	r.Check(len(sorted)-within <= allowed, "writes go on within 1 s after %d of %d kills (p50 %v)", within, len(sorted), sorted[len(sorted)/2].Round(time.Millisecond))
 	r.Check(sorted[len(sorted)-1] <= 2*time.Second, "and never later than 2 s (max %v)", sorted[len(sorted)-1].Round(time.Millisecond))
-}
-
-func (r *runner) judgeHistory() {
-	result, info := r.writers.history.Check(2 * time.Minute)
-	ok := result == porcupine.Ok
-	r.Check(ok, "the history of %d operations is linearizable (%v); %d writes of unknown outcome, %d retries", r.writers.history.Len(), result, r.writers.unknown.Load(), r.writers.servers.Retried())
-	if ok {
-		return
-	}
-	path := r.report
-	if path == "" {
-		path = filepath.Join(os.TempDir(), "supercluster-history.html")
-	}
-	if err := porcupine.VisualizePath(history.Model(), info, path); err == nil {
-		fmt.Println("     see", path)
-	}
-}
-
-// judgeAcknowledged reads every unique entry whose write was acknowledged.
-func (r *runner) judgeAcknowledged(ctx context.Context) error {
-	present := map[string]bool{}
-	token := ""
-	for {
-		answer, err := pb.NewConfigServiceClient(r.writers.servers.Conns[0]).ListConfigs(ctx, &pb.ListConfigsRequest{Prefix: "acked/", KeysOnly: true, PageSize: 5000, PageToken: token})
-		if err != nil {
-			return fmt.Errorf("list what was acknowledged: %w", err)
-		}
-		for _, c := range answer.Configs {
-			present[c.Name] = true
-		}
-		if token = answer.NextPageToken; token == "" {
-			break
-		}
-	}
-	var lost []string
-	for _, name := range r.writers.acked {
-		if !present[name] {
-			lost = append(lost, name)
-		}
-	}
-	r.Check(len(lost) == 0, "every one of %d acknowledged unique writes is there %s", len(r.writers.acked), strings.Join(lost, " "))
-	return nil
 }

@@ -16,7 +16,6 @@ type options struct {
 	envoy   string
 	kills   int
 	writers int
-	report  string
 }
 
 // Scene kills leaders.
@@ -25,7 +24,6 @@ func Scene(f *flag.FlagSet) func(context.Context) error {
 	f.StringVar(&r.binary, "binary", "bin/supercluster", "the server to test")
 	f.StringVar(&r.envoy, "envoy", "", "the Envoy to use; default: ENVOY_BIN, then .tools/bin/envoy, then PATH")
 	f.IntVar(&r.kills, "kills", 20, "how often the leader is killed")
-	f.IntVar(&r.options.writers, "writers", 8, "clients that write and read")
-	f.StringVar(&r.report, "report", "", "where the picture of a history that is not linearizable goes; default: a temporary file")
+	f.IntVar(&r.writers, "writers", 8, "clients that write and read")
 	return func(ctx context.Context) error { return r.End(r.run(ctx), "chaos leaders:") }
 }

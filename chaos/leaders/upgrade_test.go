@@ -75,37 +75,22 @@ func testUpgrade(t *testing.T, released, binary string, level uint32) {
 }
 
 func (r *runner) upgrade(ctx context.Context, from, to string, level uint32) (err error) {
-	if r.group, err = procs.NewGroup(); err != nil {
+	defer r.close()
+	if err := r.start(ctx, from, 4); err != nil {
 		return err
 	}
-	defer r.group.Close()
-	if r.region, err = r.group.StartRegion(ctx, from, 3); err != nil {
-		return err
-	}
-	if r.writers, err = newWriters(r.region); err != nil {
-		return err
-	}
-	defer r.writers.close()
-	writing, stop := context.WithCancel(ctx)
-	defer stop()
-	done := make(chan struct{})
-	go func() { r.writers.run(writing, 4); close(done) }()
-	err = r.upgradeEach(ctx, to, level)
-	if err == nil {
-		err = r.putBack(ctx, from, to, level)
-	}
-	stop()
-	<-done
+	err = r.underLoad(ctx,
+		func(ctx context.Context) error { return r.upgradeEach(ctx, to, level) },
+		func(ctx context.Context) error { return r.putBack(ctx, from, to, level) })
 	if err != nil {
 		return err
 	}
-	r.judgeHistory()
-	return r.judgeAcknowledged(ctx)
+	return r.script.Judge(ctx, &r.Tally)
 }
 
 // upgradeEach restarts the nodes, the leader last.
 func (r *runner) upgradeEach(ctx context.Context, to string, level uint32) error {
-	leader, err := r.writers.servers.Leader(ctx)
+	leader, err := r.servers.Leader(ctx)
 	if err != nil {
 		return err
 	}
@@ -146,7 +131,7 @@ func (r *runner) level(ctx context.Context, node int, want uint32, behind []stri
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	err = procs.WaitUntil(ctx, "the feature level", func(ctx context.Context) bool {
-		status, err = pb.NewClusterServiceClient(r.writers.servers.Conns[node]).GetStatus(ctx, &pb.GetStatusRequest{})
+		status, err = pb.NewClusterServiceClient(r.servers.Conns[node]).GetStatus(ctx, &pb.GetStatusRequest{})
 		return err == nil && status.GetFeatureLevel() == want && slices.Equal(status.GetNodesBehind(), behind)
 	}, r.region.Servers...)
 	return status, err
@@ -154,13 +139,13 @@ func (r *runner) level(ctx context.Context, node int, want uint32, behind []stri
 
 // written waits for a write that begins from now on.
 func (r *runner) written(ctx context.Context) error {
-	now := r.writers.history.Now()
-	return procs.WaitUntil(ctx, "a write", func(context.Context) bool { return r.writers.lastAcked.Load() > now })
+	now := time.Now()
+	return procs.WaitUntil(ctx, "a write", func(context.Context) bool { return r.site.WrittenSince(now) })
 }
 
 // putBack starts the released version on the data of an upgraded region, then the new one again.
 func (r *runner) putBack(ctx context.Context, from, to string, level uint32) error {
-	leader, err := r.writers.servers.Leader(ctx)
+	leader, err := r.servers.Leader(ctx)
 	if err != nil {
 		return err
 	}

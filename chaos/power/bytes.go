@@ -8,13 +8,11 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/damage"
-	"supercluster/chaos/tally"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/wait"
 )
@@ -69,11 +67,9 @@ func (r *runner) bytesOf(ctx context.Context, round, flips int, outcomes map[str
 		if spoiled && i == v.node {
 			continue
 		}
-		problem, err := g.ledger.compare(ctx, g.conns[i], pb.Consistency_CONSISTENCY_LOCAL)
-		r.Check(problem == "" && err == nil, "region %d: %s has every one of %d acknowledged writes after %d changed bytes on %s %s%s",
-			round+1, g.Nodes[i], g.ledger.len(), done, g.Nodes[v.node], problem, tally.Because(err))
+		r.judge(ctx, g, i, fmt.Sprintf("%d changed bytes on %s of region %d", done, g.Nodes[v.node], round+1))
 	}
-	r.acked += g.ledger.len()
+	r.acked += g.acknowledged()
 	return done, nil
 }
 
@@ -90,16 +86,11 @@ type victim struct {
 	*region
 	node   int
 	random *rand.Rand
-	rounds int // of writes, each with its own names
-}
-
-func (v *victim) others() []int {
-	return slices.DeleteFunc([]int{0, 1, 2}, func(i int) bool { return i == v.node })
 }
 
 // flip stops the victim, changes a byte, starts it, and sees what becomes of it while the others are written to.
 func (v *victim) flip(ctx context.Context, n int) (c damage.Change, outcome string, err error) {
-	v.writeFor(ctx, 200*time.Millisecond)
+	v.writeFor(ctx, 200*time.Millisecond, "")
 	if err := v.stop(n); err != nil {
 		return c, "", err
 	}
@@ -118,7 +109,7 @@ func (v *victim) flip(ctx context.Context, n int) (c damage.Change, outcome stri
 	if err := v.Restart(v.node); err != nil {
 		return c, "", err
 	}
-	v.missed(v.writeFor(ctx, 200*time.Millisecond, v.others()...), "byte %d (%s): the region does not go on", n+1, c.Evidence())
+	v.missed(v.writeFor(ctx, 200*time.Millisecond, v.Nodes[v.node]), "byte %d (%s): the region does not go on", n+1, c.Evidence())
 	outcome, err = v.outcome(ctx, c)
 	if err == nil && outcome == stoppedFirst {
 		outcome, err = promised(folder, good)
@@ -167,24 +158,13 @@ func (r *runner) missed(ok bool, format string, args ...any) {
 	}
 }
 
-// writeFor writes for a while, to some nodes or all, and reports whether a write was acknowledged. It
+// writeFor writes for a while, to all nodes but the one to avoid, and reports whether a write was acknowledged. It
 // continues until one is, because the nodes may first have to elect a leader.
-func (v *victim) writeFor(ctx context.Context, d time.Duration, nodes ...int) bool {
-	conns := v.conns
-	if len(nodes) > 0 {
-		conns = nil
-		for _, i := range nodes {
-			conns = append(conns, v.conns[i])
-		}
-	}
-	var writing sync.WaitGroup
-	defer writing.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	before, end := v.ledger.len(), time.Now().Add(d)
-	v.rounds++
-	writing.Go(func() { v.ledger.write(ctx, v.rounds, conns) })
-	return wait.Until(settleFor, askEvery, func() bool { return time.Now().After(end) && v.ledger.len() > before })
+func (v *victim) writeFor(ctx context.Context, d time.Duration, avoid string) bool {
+	before, end := v.acknowledged(), time.Now().Add(d)
+	v.remote.Avoid = avoid
+	defer v.script.Write(ctx)()
+	return wait.Until(settleFor, askEvery, func() bool { return time.Now().After(end) && v.acknowledged() > before })
 }
 
 // stop kills the victim, or lets it end in order every other time.
@@ -209,9 +189,9 @@ func (v *victim) outcome(ctx context.Context, c damage.Change) (string, error) {
 	p := v.Servers[v.node]
 	ran := v.back(ctx, 0, 1, 2) == nil
 	if ran {
-		problem, err := v.ledger.compare(ctx, v.conns[v.node], pb.Consistency_CONSISTENCY_LOCAL)
-		v.missed(problem == "", "%s: %s", c.Evidence(), problem)
+		kept, err := v.compare(ctx, v.node, pb.Consistency_CONSISTENCY_LOCAL)
 		if err == nil {
+			v.missed(kept.Passed(), "%s: %s", c.Evidence(), kept.String())
 			return wentOn, nil
 		}
 	}

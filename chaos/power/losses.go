@@ -12,7 +12,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/disk"
-	"supercluster/chaos/tally"
 	"supercluster/test/testutil/wait"
 )
 
@@ -55,37 +54,31 @@ func (r *runner) losses(ctx context.Context, nodes, losses int) error {
 		longest = max(longest, took)
 	}
 	for i := range nodes {
-		problem, err := g.ledger.compare(ctx, g.conns[i], pb.Consistency_CONSISTENCY_LOCAL)
-		r.Check(problem == "" && err == nil, "%s has every one of %d acknowledged writes after %d power losses (back within %v) %s%s",
-			g.Nodes[i], g.ledger.len(), losses, longest.Round(time.Millisecond), problem, tally.Because(err))
+		r.judge(ctx, g, i, fmt.Sprintf("%d power losses (back within %v)", losses, longest.Round(time.Millisecond)))
 	}
-	r.acked += g.ledger.len()
+	r.acked += g.acknowledged()
 	return nil
 }
 
 // loss is one: write, cut the power of all disks at once, start again, compare.
 func (r *runner) loss(ctx context.Context, g *region, disks []*disk.Disk, n int, random *rand.Rand) (time.Duration, error) {
-	before := g.ledger.len()
-	writing, stop := context.WithCancel(ctx)
-	defer stop()
-	var under sync.WaitGroup
-	under.Go(func() { g.ledger.write(writing, n, g.conns) })
+	before := g.acknowledged()
+	stop := g.script.Write(ctx)
 	time.Sleep(300*time.Millisecond + time.Duration(random.IntN(400))*time.Millisecond)
-	wait.Until(startFor, askEvery, func() bool { return g.ledger.len() != before })
+	wait.Until(startFor, askEvery, func() bool { return g.acknowledged() != before })
 	failed := make([]error, len(disks))
-	g.ledger.cut(true)
-	defer g.ledger.cut(false)
+	g.site.DiscardResponses(true)
+	defer g.site.DiscardResponses(false)
 	var cut sync.WaitGroup
 	for i, d := range disks {
 		cut.Go(func() { _, failed[i] = d.PowerLoss() })
 	}
 	cut.Wait()
-	stop()
 	for _, p := range g.Servers {
 		failed = append(failed, p.Kill())
 	}
-	under.Wait()
-	if acked := g.ledger.len() - before; acked == 0 {
+	stop()
+	if acked := g.acknowledged() - before; acked == 0 {
 		failed = append(failed, errors.New("nothing was acknowledged before: the loss proves nothing"))
 	}
 	if err := errors.Join(failed...); err != nil {
@@ -104,10 +97,13 @@ func (r *runner) loss(ctx context.Context, g *region, disks []*disk.Disk, n int,
 		return 0, err
 	}
 	took := time.Since(begin)
-	problem, err := g.ledger.compare(ctx, g.conns[n%len(g.conns)], pb.Consistency_CONSISTENCY_LINEARIZABLE)
-	if err == nil && problem != "" {
-		r.Check(false, "power loss %d: %s", n+1, problem)
-		err = errors.New(problem)
+	kept, err := g.compare(ctx, n%len(g.conns), pb.Consistency_CONSISTENCY_LINEARIZABLE)
+	if err != nil {
+		return 0, err
 	}
-	return took, err
+	if !kept.Passed() {
+		r.Check(false, "power loss %d: %s", n+1, kept.String())
+		return 0, errors.New(kept.String())
+	}
+	return took, nil
 }

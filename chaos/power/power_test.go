@@ -17,15 +17,3 @@ func TestPower(t *testing.T) {
 		t.Errorf("%d writes, %d checks failed", r.acked, r.Failed())
 	}
 }
-
-func TestLedger_Dark(t *testing.T) {
-	l := newLedger()
-	l.cut(true)
-	if !l.dark || l.len() != 0 {
-		t.Error("the ledger counts while the power is gone")
-	}
-	l.cut(false)
-	if l.dark {
-		t.Error("the power never comes back")
-	}
-}

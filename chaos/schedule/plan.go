@@ -61,6 +61,8 @@ type Workload struct {
 	Keys    int      `json:"keys"`    // in a group
 	Watches int      `json:"watches"` // of each region
 	Mix     []Weight `json:"mix"`     // how often a client does what
+	// Padding is the number of bytes that are added to each value.
+	Padding int `json:"padding,omitempty"`
 }
 
 // Weight is a kind of call and its share.

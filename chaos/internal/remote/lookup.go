@@ -1,4 +1,4 @@
-package full
+package remote
 
 import (
 	"context"
@@ -18,8 +18,8 @@ type found struct {
 }
 
 // Lookup reads entries of the configuration or the instances of a service.
-func (s server) Lookup(ctx context.Context, source, prefix string) (*drive.Found, error) {
-	f := &found{drive.Found{Values: map[string]string{}}, source, s.site.Name}
+func (s Node) Lookup(ctx context.Context, source, prefix string) (*drive.Found, error) {
+	f := &found{drive.Found{Values: map[string]string{}}, source, s.region.Name}
 	read := s.readEntries
 	if strings.HasPrefix(prefix, drive.ServiceKey) {
 		read = s.readInstances
@@ -50,8 +50,8 @@ func (f *found) take(key, value string, s *pb.Source) {
 	}
 }
 
-func (s server) readEntries(ctx context.Context, f *found, prefix string) error {
-	answer, err := pb.NewConfigServiceClient(s.Native).ListConfigs(ctx, &pb.ListConfigsRequest{Prefix: prefix, Read: local})
+func (s Node) readEntries(ctx context.Context, f *found, prefix string) error {
+	answer, err := pb.NewConfigServiceClient(s.conn).ListConfigs(ctx, &pb.ListConfigsRequest{Prefix: prefix, Read: local})
 	f.begin(answer.GetHeader())
 	for _, e := range answer.GetConfigs() {
 		f.take(drive.ConfigKey+e.GetName(), string(e.GetValue()), e.GetSource())
@@ -59,10 +59,10 @@ func (s server) readEntries(ctx context.Context, f *found, prefix string) error 
 	return err
 }
 
-func (s server) readInstances(ctx context.Context, f *found, prefix string) error {
+func (s Node) readInstances(ctx context.Context, f *found, prefix string) error {
 	service, _, _ := strings.Cut(prefix, "/")
 	req := &pb.ListInstancesRequest{Service: service, Region: f.source, Read: local}
-	answer, err := pb.NewRegistryServiceClient(s.Native).ListInstances(ctx, req)
+	answer, err := pb.NewRegistryServiceClient(s.conn).ListInstances(ctx, req)
 	f.begin(answer.GetHeader())
 	for _, i := range answer.GetInstances() {
 		f.take(drive.ServiceKey+i.GetService()+"/"+i.GetId(), i.GetMetadata()[valueOf], i.GetSource())

@@ -1,4 +1,4 @@
-package full
+package remote
 
 import (
 	"context"
@@ -14,9 +14,9 @@ import (
 )
 
 // Follow watches all records.
-func (s server) Follow(ctx context.Context, from record.Positions, tell drive.Tell) {
+func (s Node) Follow(ctx context.Context, from record.Positions, tell drive.Tell) {
 	req := &pb.WatchRequest{FromRevision: from.Data + 1, Progress: durationpb.New(time.Second)}
-	stream, err := pb.NewWatchServiceClient(s.Native).Watch(ctx, req)
+	stream, err := pb.NewWatchServiceClient(s.conn).Watch(ctx, req)
 	if err != nil {
 		return
 	}
@@ -25,14 +25,14 @@ func (s server) Follow(ctx context.Context, from record.Positions, tell drive.Te
 	}
 	for {
 		m, err := stream.Recv()
-		if err != nil || !tell(s.site.message(m), record.Positions{Data: m.GetRevision()}) {
+		if err != nil || !tell(s.region.message(m), record.Positions{Data: m.GetRevision()}) {
 			return
 		}
 	}
 }
 
 // message is what a message of the stream says about what clients changed.
-func (s *site) message(m *pb.WatchResponse) history.Watch {
+func (s *Region) message(m *pb.WatchResponse) history.Watch {
 	w := history.Watch{Event: history.WatchProgress, Revision: m.GetRevision()}
 	for _, e := range m.GetEvents() {
 		if c, ok := s.change(e); ok {
@@ -43,14 +43,14 @@ func (s *site) message(m *pb.WatchResponse) history.Watch {
 	return w
 }
 
-func (s *site) change(e *pb.Event) (c history.Change, ok bool) {
+func (s *Region) change(e *pb.Event) (c history.Change, ok bool) {
 	switch e.GetKind() {
 	case pb.Kind_KIND_CONFIG:
 		c = history.Change{Key: drive.ConfigKey + e.GetName(), Channel: "config", Value: string(e.GetConfig().GetValue())}
 	case pb.Kind_KIND_INSTANCE:
 		c = history.Change{Key: drive.ServiceKey + e.GetName(), Channel: "endpoints", Value: e.GetInstance().GetMetadata()[valueOf]}
 	}
-	maker := s.world.run.Maker(c.Key)
+	maker := s.Run.Maker(c.Key)
 	if c.Deleted = e.GetType() == pb.Event_TYPE_DELETE; c.Deleted {
 		c.Value = ""
 	}
