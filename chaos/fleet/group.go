@@ -23,7 +23,7 @@ func GroupSites(names []string, nodes ...int) (sites []Site) {
 // JoinMembers shares the tenant `default` of the first region with the others, as `federation invite` and `join` do.
 func (f *Fleet) JoinMembers(ctx context.Context) error {
 	for _, r := range f.Regions[1:] {
-		err := wait.Poll(ctx, time.Minute, 100*time.Millisecond, func() error { // new regions first raise their feature level
+		err := wait.Poll(ctx, time.Minute, 100*time.Millisecond, func() error { // a region may still be starting
 			invited, err := f.Regions[0].API().InviteMember(ctx, &pb.InviteMemberRequest{Tenants: []string{"default"}})
 			if err == nil {
 				_, err = r.API().JoinFederation(ctx, &pb.JoinFederationRequest{Invitation: invited.GetInvitation()})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -42,8 +41,7 @@ func Temporary(err error) bool {
 	return err != nil && (fault.KindOf(err).Retryable() || fault.Is(err, fault.Deadline))
 }
 
-// Move moves a prefix of the default namespace, and waits until that is done. It also waits for new
-// regions to raise their feature level.
+// Move moves a prefix of the default namespace, and waits until that is done.
 func (r *Region) Move(ctx context.Context, prefix, to string) error {
 	var progress *pb.MoveProgress
 	for {
@@ -52,7 +50,7 @@ func (r *Region) Move(ctx context.Context, prefix, to string) error {
 			progress = cmp.Or(got.GetProgress(), progress)
 			return err
 		})
-		if progress.GetDone() || err != nil && !Temporary(err) && !strings.Contains(err.Error(), "feature level") {
+		if progress.GetDone() || err != nil && !Temporary(err) {
 			return err
 		}
 		if !lifecycle.Sleep(ctx, 100*time.Millisecond) {

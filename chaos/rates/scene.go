@@ -124,12 +124,8 @@ func (s *scene) start(ctx context.Context, backend int) (proxies []string, err e
 	}
 	records := fmt.Sprintf("{kind: route, name: shop, hosts: [%s], service: web}\n---\n"+
 		"{kind: limit, name: shop, target: {kind: route, name: shop}, scope: global, rates: [{requests: %d}]}", host, s.rate)
-	var refusal error // until the region has the feature level
-	if err := procs.WaitUntil(ctx, "the limit", func(ctx context.Context) bool {
-		_, refusal = s.cli(ctx, 0, records, "apply", "-f", "-")
-		return refusal == nil
-	}); err != nil {
-		return nil, errors.Join(err, refusal)
+	if _, err := s.cli(ctx, 0, records, "apply", "-f", "-"); err != nil {
+		return nil, err
 	}
 	ports, err := procs.FreePorts(2)
 	for n := 0; err == nil && n < len(ports); n++ {

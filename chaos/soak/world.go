@@ -141,7 +141,7 @@ func (w *world) start(ctx context.Context) (err error) {
 // The second tenant is linked by hand, so its forwarded writes depend on bindings.
 func (w *world) makeMembers(ctx context.Context) error {
 	for _, r := range w.regions[1:] {
-		if err := eventually(ctx, func(ctx context.Context) error { // a new region must first raise its feature level
+		if err := eventually(ctx, func(ctx context.Context) error { // a region may still be starting
 			invitation, err := w.regions[0].command(ctx, "federation", "invite", "--share", tenantNames[0])
 			if err := errors.Join(err, w.write("invitation", invitation)); err != nil {
 				return err

@@ -17,10 +17,10 @@ import (
 	"supercluster/api/status"
 	"supercluster/chaos/fleet"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/test/testutil/operator"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/wait"
+	"supercluster/upgrade/floor"
 )
 
 // dataDriver implements operator.DataDriver for regions of one server.
@@ -49,7 +49,7 @@ func dataSettings(regions []string) map[string]any {
 }
 
 func runData(base *driver, plan operator.Plan) error {
-	base.level = record.LevelSurvival // the binary may be an earlier release
+	base.level = floor.Level // the binary may be the previous release
 	d := &dataDriver{driver: base, sites: map[string]*site{}}
 	defer d.disconnect()
 	if err := d.setUp(); err != nil {
