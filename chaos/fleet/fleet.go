@@ -11,6 +11,7 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -106,13 +107,12 @@ func (f *Fleet) start(ctx context.Context, binary string, site Site) error {
 	if site.Adjust != nil {
 		site.Adjust(&place)
 	}
-	maker := append([]string{binary}, site.Init...)
-	if len(site.Init) > 0 {
-		maker = maker[1:]
-	}
 	place.Identity = filepath.Join(f.Group.Dir, "identity-"+site.Name)
-	if out, err := exec.CommandContext(ctx, maker[0], append(maker[1:], "region", "init", "--out", place.Identity, "--name", site.Name)...).CombinedOutput(); err != nil {
-		return fmt.Errorf("region init: %w: %s", err, out)
+	if len(site.Init) > 0 {
+		args := slices.Concat(site.Init[1:], []string{"region", "init", "--out", place.Identity, "--name", site.Name})
+		if out, err := exec.CommandContext(ctx, site.Init[0], args...).CombinedOutput(); err != nil {
+			return fmt.Errorf("region init: %w: %s", err, out)
+		}
 	}
 	started, err := f.Group.StartRegionAt(ctx, binary, site.Nodes, place)
 	if err != nil {

@@ -4,21 +4,17 @@ package scenario
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/tls"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/client"
 	"supercluster/test/testutil/procs"
-	"supercluster/test/testutil/testca"
 	"supercluster/test/testutil/wait"
 )
 
@@ -40,36 +36,11 @@ subjects: [{token: app}]
 // startSingle starts a region of one node that can federate, with a CA of its own.
 func startSingle(t *testing.T, binary, name string) *region {
 	t.Helper()
-	group, err := procs.NewGroup()
-	must(t, err)
-	t.Cleanup(func() { group.Close() })
-	r, ca := &region{binary: binary, group: group}, testca.New()
-	operator := ca.Issue(testca.Names("ops"))
-	testca.Write(r.path("ca"), ca.Certificate)
-	testca.Write(r.path("node"), ca.Issue(testca.Names("127.0.0.1")))
-	testca.Write(r.path("ops"), operator)
-	listeners, listen := []string{"raft", "grpc", "http", "dns", "probe", "admin", "federation"}, map[string]string{}
-	ports, err := procs.FreePorts(len(listeners))
-	must(t, err)
-	for i, listener := range listeners {
-		listen[listener] = fmt.Sprintf("127.0.0.1:%d", ports[i])
-	}
-	n := &node{name: "n1", grpc: listen["grpc"], http: listen["http"], config: r.path("n1.json")}
-	r.nodes = []*node{n}
-	r.run(t, "", "region", "init", "--out", r.path("identity"), "--name", name)
-	must(t, os.WriteFile(r.path("secrets.key"), []byte(base64.StdEncoding.EncodeToString([]byte(rand.Text() + rand.Text())[:32])), 0o600))
-	must(t, os.WriteFile(n.config, []byte(encode(object{
-		"region": name, "node": n.name, "data-dir": r.path("data"), "members": object{n.name: listen["raft"]}, "listen": listen,
-		"tls":       object{"cert": r.path("node.pem"), "key": r.path("node.key"), "client-ca": r.path("ca.pem")},
-		"operators": []string{"ops"}, "identity": object{"dir": r.path("identity")}, "federation": object{"host-group": true},
-		"secrets": object{"key": r.path("secrets.key")},
-	})), 0o600))
-	r.start(t, n, "--bootstrap")
-	r.tls = &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{operator}, MinVersion: tls.VersionTLS13}
-	r.admin, err = client.New(client.Config{Servers: []string{n.grpc}, TLS: r.tls, Tenant: tenant})
-	must(t, err)
-	t.Cleanup(func() { _, _ = r.admin.Close(), n.process.Kill() })
-	n.admin = r.admin
+	group := procs.GroupFor(t)
+	r := startNodes(t, binary, group, 1, procs.Place{
+		Name: name, Identity: filepath.Join(group.Dir, "identity"), Settings: object{"federation": object{"host-group": true}},
+	})
+	r.admin = r.dial(t, tenant, r.GRPC...)
 	r.prints(t, "feature level 9", "status")
 	return r
 }
@@ -81,7 +52,7 @@ func (r *region) prints(t *testing.T, text string, args ...string) (out []byte) 
 		var stderr strings.Builder
 		cmd := exec.CommandContext(t.Context(), r.binary, args...)
 		cmd.Stderr, cmd.Env = &stderr, []string{
-			"HOME=" + r.group.Dir, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR"), "SUPERCLUSTER_SERVER=" + r.nodes[0].grpc,
+			"HOME=" + r.group.Dir, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR"), "SUPERCLUSTER_SERVER=" + r.GRPC[0],
 			"SUPERCLUSTER_CA=" + r.path("ca.pem"),
 		}
 		if !slices.Contains(args, "--token-file") {
@@ -177,7 +148,7 @@ func TestRegionFailover(t *testing.T) {
 	late.evaluates(t, "checkout", object{}, false, evaluation{Value: true, Variant: "on", Reason: "STATIC"})
 	late.putsAll(t)
 	s.prints(t, "region dc2 answered", "config", "get", "app/value", "-t", tenant, "--token-file", s.tokenFile,
-		"--server", dc1.grpc+","+s.other.nodes[0].grpc, "--ca", s.path("cas.pem"))
+		"--server", s.GRPC[0]+","+s.other.GRPC[0], "--ca", s.path("cas.pem"))
 
 	failTogether(t, []failing{
 		{late, key, "REGION=ADDRESS"},

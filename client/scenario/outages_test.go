@@ -231,7 +231,7 @@ func (s *suite) allServersDown(t *testing.T) {
 	caches := s.writeCaches(t)
 
 	s.clients.forgetReports()
-	s.killAll(t)
+	must(t, s.KillAll())
 	for _, h := range running.handles() {
 		h.is(t, "no connection", func(s status) bool { return !s.Connected && s.Error != "" && !s.FromCache })
 	}

@@ -4,9 +4,7 @@ package scenario
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/tls"
-	"encoding/base64"
 	"fmt"
 	"os"
 	"os/exec"
@@ -51,6 +49,7 @@ subjects: [{token: app}, {token: leaked}, {token: replacement}]
 
 // region is three servers that require TLS. The tests administer it with a client certificate.
 type region struct {
+	*procs.Region
 	binary    string
 	group     *procs.Group
 	nodes     []*node
@@ -60,50 +59,45 @@ type region struct {
 }
 
 type node struct {
-	name, grpc, http string
-	config, data     string
-	process          *procs.Process
-	admin            *client.Client // connects only to this node
+	index   int
+	process *procs.Process
+	admin   *client.Client // connects only to this node
+}
+
+// startNodes starts servers with a CA of their own and a key for secrets.
+func startNodes(t *testing.T, binary string, group *procs.Group, n int, place procs.Place) *region {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	place.CA, place.Secrets = testca.New(), true
+	started, err := group.StartRegionAt(ctx, binary, n, place)
+	must(t, err)
+	t.Cleanup(func() {
+		for i := 0; t.Failed() && i < n; i++ {
+			t.Logf("log of %s:\n%s", started.Servers[i].Name, started.Servers[i].Tail())
+		}
+		_ = started.KillAll() // the group stops them otherwise
+	})
+	r := &region{Region: started, binary: binary, group: group, tls: &tls.Config{RootCAs: place.CA.Pool(), MinVersion: tls.VersionTLS13}}
+	for i, process := range r.Servers {
+		r.nodes = append(r.nodes, &node{index: i, process: process, admin: r.dial(t, "", r.GRPC[i])})
+	}
+	return r
+}
+
+// dial returns a client of the operator.
+func (r *region) dial(t *testing.T, tenant string, servers ...string) *client.Client {
+	t.Helper()
+	c, err := client.New(client.Config{Servers: servers, TLS: r.TLS(), Tenant: tenant})
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
 }
 
 func startRegion(t *testing.T, binary string) *region {
 	t.Helper()
-	group, err := procs.NewGroup()
-	must(t, err)
-	r := &region{binary: binary, group: group}
-	t.Cleanup(func() {
-		for _, n := range r.nodes {
-			if n.process == nil {
-				continue
-			}
-			if t.Failed() {
-				t.Logf("log of %s:\n%s", n.name, n.process.Tail())
-			}
-			_ = n.process.Kill() // Close stops it otherwise
-		}
-		group.Close()
-	})
-	ca := testca.New()
-	operator := ca.Issue(testca.Names("ops"))
-	testca.Write(r.path("ca"), ca.Certificate)
-	testca.Write(r.path("node"), ca.Issue(testca.Names("127.0.0.1")))
-	testca.Write(r.path("ops"), operator)
-	must(t, os.WriteFile(r.path("secrets.key"), []byte(base64.StdEncoding.EncodeToString([]byte(rand.Text() + rand.Text())[:32])), 0o600))
-	r.tls = &tls.Config{RootCAs: ca.Pool(), MinVersion: tls.VersionTLS13}
-	dial := func(servers ...string) *client.Client {
-		config := r.tls.Clone()
-		config.Certificates = []tls.Certificate{operator}
-		c, err := client.New(client.Config{Servers: servers, TLS: config})
-		must(t, err)
-		t.Cleanup(func() { _ = c.Close() })
-		return c
-	}
-	r.configure(t)
-	for _, n := range r.nodes {
-		n.admin = dial(n.grpc)
-		r.start(t, n, "--bootstrap")
-	}
-	r.admin = dial(r.addresses(true)...)
+	r := startNodes(t, binary, procs.GroupFor(t), 3, procs.Place{Name: regionName})
+	r.admin = r.dial(t, "", r.GRPC...)
 	r.settle(t)
 
 	r.cli(t, "", "tenant", "create", tenant)
@@ -115,55 +109,22 @@ func startRegion(t *testing.T, binary string) *region {
 
 func (r *region) path(name string) string { return filepath.Join(r.group.Dir, name) }
 
-func (r *region) configure(t *testing.T) {
-	t.Helper()
-	listeners := []string{"raft", "grpc", "http", "dns", "probe", "admin"}
-	listen, members := map[string]map[string]string{}, map[string]string{}
-	for _, name := range []string{"n1", "n2", "n3"} {
-		ports, err := procs.FreePorts(len(listeners))
-		must(t, err)
-		own := map[string]string{}
-		for i, listener := range listeners {
-			own[listener] = fmt.Sprintf("127.0.0.1:%d", ports[i])
-		}
-		listen[name], members[name] = own, own["raft"]
-		r.nodes = append(r.nodes, &node{name: name, grpc: own["grpc"], http: own["http"], config: r.path(name + ".json"), data: r.path(name)})
-	}
-	for _, n := range r.nodes {
-		must(t, os.WriteFile(n.config, []byte(encode(object{
-			"region": regionName, "node": n.name, "data-dir": n.data, "members": members, "listen": listen[n.name],
-			"tls":       object{"cert": r.path("node.pem"), "key": r.path("node.key"), "client-ca": r.path("ca.pem")},
-			"operators": []string{"ops"},
-			"secrets":   object{"key": r.path("secrets.key")},
-		})), 0o600))
-	}
-}
-
 // addresses returns the gRPC addresses or the URLs of the nodes.
 func (r *region) addresses(grpc bool) []string {
+	if grpc {
+		return slices.Clone(r.GRPC)
+	}
 	var all []string
-	for _, n := range r.nodes {
-		if grpc {
-			all = append(all, n.grpc)
-		} else {
-			all = append(all, "https://"+n.http)
-		}
+	for _, address := range r.Addresses("http") {
+		all = append(all, "https://"+address)
 	}
 	return all
 }
 
-func (r *region) start(t *testing.T, n *node, flags ...string) {
+func (r *region) start(t *testing.T, n *node) {
 	t.Helper()
-	process, err := r.group.Start(n.name, append([]string{r.binary, "server", "--config", n.config}, flags...)...)
-	must(t, err)
-	n.process = process
-}
-
-func (r *region) killAll(t *testing.T) {
-	t.Helper()
-	for _, n := range r.nodes {
-		must(t, n.process.Kill())
-	}
+	must(t, r.Restart(n.index))
+	n.process = r.Servers[n.index]
 }
 
 // recoverNodes starts the nodes that are down, and waits until the region is complete.
@@ -192,7 +153,7 @@ func (r *region) settle(t *testing.T) *pb.GetStatusResponse {
 			status, err := pb.NewClusterServiceClient(n.admin).GetStatus(ctx, &pb.GetStatusRequest{})
 			cancel()
 			if err != nil {
-				return fmt.Errorf("status of %s: %w", n.name, err)
+				return fmt.Errorf("status of %s: %w", r.Nodes[n.index], err)
 			}
 			if status.Node == status.Leader {
 				leader = status
@@ -217,17 +178,16 @@ func (r *region) settle(t *testing.T) *pb.GetStatusResponse {
 // leader returns the index of the node that is the leader.
 func (r *region) leader(t *testing.T) int {
 	t.Helper()
-	name := r.settle(t).Node
-	return slices.IndexFunc(r.nodes, func(n *node) bool { return n.name == name })
+	return slices.Index(r.Nodes, r.settle(t).Node)
 }
 
 // restoreFrom replaces the region with the backup in a directory.
 func (r *region) restoreFrom(t *testing.T, dir string) {
 	t.Helper()
-	r.killAll(t)
-	for _, n := range r.nodes {
-		must(t, os.RemoveAll(n.data))
-		r.run(t, "", "backup", "restore", dir, "--config", n.config)
+	must(t, r.KillAll())
+	must(t, r.Erase())
+	for _, config := range r.Configs {
+		r.run(t, "", "backup", "restore", dir, "--config", config)
 	}
 	r.recoverNodes(t)
 }

@@ -15,7 +15,7 @@ import (
 func (s *suite) whileAway(t *testing.T, run func()) {
 	t.Helper()
 	s.clients.whilePaused(t, func() {
-		s.killAll(t)
+		must(t, s.KillAll())
 		s.recoverNodes(t)
 		run()
 	})

@@ -21,11 +21,11 @@ func consumerWithKey(key string) string {
 func (r *rig) getWith(path, name, value string) (int, http.Header) {
 	r.Helper()
 	req, err := http.NewRequestWithContext(r.Context(), http.MethodGet, "http://"+r.address+path, nil)
-	r.must(err)
+	r.Must(err)
 	req.Header.Set(name, value)
 	res, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
-	r.must(err)
-	r.must(res.Body.Close())
+	r.Must(err)
+	r.Must(res.Body.Close())
 	return res.StatusCode, res.Header
 }
 
@@ -46,7 +46,7 @@ func TestRegion_ConsumersRequireTheRole(t *testing.T) {
 	r := newRig(t)
 	region := r.region()
 	apply := func(documents ...string) {
-		r.write("next.yaml", documents...)
+		r.Write("next.yaml", documents...)
 		wait.For(t, patience, "the write", func() bool {
 			p := r.start(operator + "apply -f next.yaml")
 			<-p.Ended()
@@ -59,27 +59,27 @@ func TestRegion_ConsumersRequireTheRole(t *testing.T) {
 	p := r.proxy(flags)
 	r.expectKey("old", 503)
 	r.expectKey("", 503)
-	r.prints(p, 0, "the role authenticator")
+	r.Prints(p, 0, "the role authenticator")
 	r.run(operator+"proxy status "+r.id, 0, "the role authenticator in default/default")
 	apply(role)
 	r.awaitKey("old", 200)
 	apply(consumerWithKey("new"))
 	r.awaitKey("old", 401)
 
-	r.must(region.Servers[0].Kill())
+	r.Must(region.Servers[0].Kill())
 	r.expectKey("new", 200)
 	p.Stop()
 	p = r.proxy(flags)
 	r.expectKey("new", 200)
 	r.expectKey("old", 401)
-	r.must(region.Restart(0))
+	r.Must(region.Restart(0))
 	apply(consumerWithKey("last"))
 	r.awaitKey("last", 200)
 
 	r.run(operator+"token revoke edge", 0)
 	r.awaitKey("last", 503)
 	p.Stop()
-	if _, err := os.Stat(r.path("saved/consumers")); err == nil {
+	if _, err := os.Stat(r.Path("saved/consumers")); err == nil {
 		t.Error("the saved consumers outlive the token")
 	}
 
@@ -91,16 +91,16 @@ func TestRegion_ConsumersRequireTheRole(t *testing.T) {
 
 func TestFiles_Consumers(t *testing.T) {
 	r := newRig(t)
-	r.write("lb.yaml", respond("ok"))
+	r.Write("lb.yaml", respond("ok"))
 	p := r.proxy("-f lb.yaml --data-dir saved")
 	stop := r.load("/", "200", "401") // requests wait for the first consumers
-	r.after(p, changed, func() { r.write("lb.yaml", respond("ok"), requireKey, consumerWithKey("old")) })
+	r.after(p, changed, func() { r.Write("lb.yaml", respond("ok"), requireKey, consumerWithKey("old")) })
 	r.expectKey("old", 200)
-	r.after(p, changed, func() { r.write("lb.yaml", respond("ok"), requireKey, consumerWithKey("new")) })
+	r.after(p, changed, func() { r.Write("lb.yaml", respond("ok"), requireKey, consumerWithKey("new")) })
 	r.awaitKey("old", 401)
 	r.expectKey("new", 200)
 	stop()
-	if _, err := os.Stat(r.path("saved/consumers")); err == nil || strings.Contains(p.Output(), "supercluster auth") {
+	if _, err := os.Stat(r.Path("saved/consumers")); err == nil || strings.Contains(p.Output(), "supercluster auth") {
 		t.Errorf("the proxy saved its consumers, or asks for an auth server:\n%s", p.Output())
 	}
 }

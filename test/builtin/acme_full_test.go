@@ -42,7 +42,7 @@ func TestACME_SharedGateway(t *testing.T) {
 			r.apply("-t guest", r.certificate(""))
 			guest := r.serves(own, 2)
 
-			r.write("next.yaml", strings.Replace(site, "[shop.example]", "[blog.example]", 1))
+			r.Write("next.yaml", strings.Replace(site, "[shop.example]", "[blog.example]", 1))
 			r.run("apply -f next.yaml", 0, `does not assign "shop.example"`)
 			if r.serves(guest, 2) != own {
 				t.Error("the gateway has not returned to its own certificate")
@@ -87,11 +87,11 @@ func TestACME_BackupAndRestore(t *testing.T) {
 	for _, backup := range []string{"ordering", "issued"} {
 		p.Stop()
 		region.Servers[0].Stop()
-		r.must(os.RemoveAll(region.Folders[0]))
+		r.Must(os.RemoveAll(region.Folders[0]))
 		r.run("backup restore "+backup+" --config "+region.Configs[0], 0)
-		r.must(region.Restart(0))
+		r.Must(region.Restart(0))
 		_, err := region.AwaitLeader(r.Context())
-		r.must(err)
+		r.Must(err)
 		if p = r.gateway("--engine builtin"); r.serves("", 1) != first {
 			t.Errorf("the backup %q has led to another certificate", backup)
 		}
@@ -128,8 +128,8 @@ func TestACME_TwoRegions(t *testing.T) {
 func TestACME_SurvivesItsRegion(t *testing.T) {
 	r := newACMERig(t)
 	offset, err := procs.FreeDevOffset(3)
-	r.must(err)
-	r.prints(r.start(fmt.Sprint("dev --regions 3 --port-offset ", offset)), 0, "ready in")
+	r.Must(err)
+	r.Prints(r.start(fmt.Sprint("dev --regions 3 --port-offset ", offset)), 0, "ready in")
 	dc1, dc2 := fmt.Sprint("--server 127.0.0.1:", 8502+offset), fmt.Sprint("--server 127.0.0.1:", 8512+offset)
 	r.apply(dc2, r.site(true))
 	r.gateway("--engine builtin " + dc2)

@@ -35,21 +35,21 @@ func siteFor(name, hosts string) string {
 
 // filePair writes a certificate for a host, and returns its entry for a listener.
 func (r *acmeRig) filePair(ca *testca.Authority, name, host string, options ...testca.Option) string {
-	testca.Write(r.path(name), ca.Issue(append(options, testca.Names(host))...))
-	return fmt.Sprintf("{certificate: %s.pem, key: %[1]s.key}", r.path(name))
+	testca.Write(r.Path(name), ca.Issue(append(options, testca.Names(host))...))
+	return fmt.Sprintf("{certificate: %s.pem, key: %[1]s.key}", r.Path(name))
 }
 
 // keepAlive opens a connection, and returns a function that requires it to serve another request and stay open.
 func (r *acmeRig) keepAlive(host string) (use func()) {
 	dialer := &tls.Dialer{Config: &tls.Config{RootCAs: r.ca.Roots, ServerName: host}}
 	c, err := dialer.DialContext(r.Context(), "tcp", fmt.Sprint("127.0.0.1:", r.httpsPort))
-	r.must(err)
+	r.Must(err)
 	r.Cleanup(func() { _ = c.Close() })
 	responses := bufio.NewReader(c)
 	return func() {
 		_, _ = fmt.Fprintf(c, "GET / HTTP/1.1\r\nHost: %s\r\n\r\n", host)
 		resp, err := http.ReadResponse(responses, nil)
-		r.must(err)
+		r.Must(err)
 		if resp.Body.Close() != nil || resp.Close {
 			r.Errorf("the proxy closes the connection for %s", host)
 		}
@@ -76,7 +76,7 @@ func (r *acmeRig) presents(host string) (valid bool) {
 // manyHosts returns a gateway with routes for n hosts that can be ordered. SUPERCLUSTER_ACME_HOSTS replaces that number.
 func (r *acmeRig) manyHosts() (docs []string, n int) {
 	n, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_ACME_HOSTS"), "100"))
-	r.must(err)
+	r.Must(err)
 	docs = []string{r.listenerGateway("", "ACME"), siteFor("shop", "shop.example, '*.shop.example', localhost, 192.0.2.1")}
 	for i := range n - 1 {
 		docs = append(docs, siteFor(fmt.Sprint("s", i), fmt.Sprintf("s%d.example", i)))
@@ -98,10 +98,10 @@ func (r *acmeRig) servesAll(n int) {
 func TestListenerACME_ManyHostsFromFiles(t *testing.T) {
 	r := newACMERig(t)
 	docs, n := r.manyHosts()
-	r.write("site.yaml", docs...)
+	r.Write("site.yaml", docs...)
 	const flags = "-f site.yaml --data-dir data"
 	p := r.gateway(flags)
-	r.prints(p, 0, "no certificate for *.shop.example: a wildcard requires DNS-01")
+	r.Prints(p, 0, "no certificate for *.shop.example: a wildcard requires DNS-01")
 	r.servesAll(n)
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
@@ -110,11 +110,11 @@ func TestListenerACME_ManyHostsFromFiles(t *testing.T) {
 
 	use := r.keepAlive("shop.example")
 	docs[2] = siteFor("s0", "moved.example")
-	r.write("site.yaml", docs...)
+	r.Write("site.yaml", docs...)
 	r.responds("https://moved.example/", "200")
 	use()
 	docs[2] = siteFor("s0", "s0.example")
-	r.write("site.yaml", docs...)
+	r.Write("site.yaml", docs...)
 	r.responds("https://s0.example/", "200")
 	p.Stop()
 	r.gateway(flags)
@@ -135,7 +135,7 @@ func TestListenerACME_WithServers(t *testing.T) {
 			r.responds("https://team.example/", "202")
 			first := r.serves("", 2)
 			use := r.keepAlive("shop.example")
-			r.write("next.yaml", siteFor("blog", "blog.example, '*.blog.example'"))
+			r.Write("next.yaml", siteFor("blog", "blog.example, '*.blog.example'"))
 			r.run("apply -f next.yaml", 0, "no certificate for *.blog.example")
 			r.responds("https://blog.example/", "200")
 			use()
@@ -143,10 +143,10 @@ func TestListenerACME_WithServers(t *testing.T) {
 			name := acmespec.AutomaticName("shop.example")
 			stored := r.run("get certificate "+name+" -o yaml", 0, "automatic: true")
 			r.apply("", stored)
-			r.write("next.yaml", strings.ReplaceAll(stored, "ops@", "other@"))
+			r.Write("next.yaml", strings.ReplaceAll(stored, "ops@", "other@"))
 			r.run("apply -f next.yaml", 2, "is automatic")
 			forge := strings.NewReplacer("name: shop", "name: "+acmespec.AutomaticName("new.example"), "shop.", "new.")
-			r.write("next.yaml", forge.Replace(r.certificate("automatic: true")))
+			r.Write("next.yaml", forge.Replace(r.certificate("automatic: true")))
 			r.run("apply -f next.yaml", 2, "is reserved")
 			reissue := strings.NewReplacer("name: shop", "name: "+name, "accept_terms", "reissue: now, accept_terms")
 			r.apply("", reissue.Replace(r.certificate("")))
@@ -163,12 +163,12 @@ func TestACME_KeepsAFilePairUntilItsSuccessorIsIssued(t *testing.T) {
 			r, ca := newACMERig(t), testca.New()
 			r.ca.Intercept(testacme.Directory, testacme.Hang)
 			blog, site := r.filePair(ca, "blog", "blog.example"), siteFor("shop", "shop.example, blog.example")
-			r.write("site.yaml", site, r.listenerGateway("", "certificates: ["+blog+", "+r.filePair(ca, "shop", "shop.example")+"]"))
+			r.Write("site.yaml", site, r.listenerGateway("", "certificates: ["+blog+", "+r.filePair(ca, "shop", "shop.example")+"]"))
 			const flags = "-f site.yaml --data-dir data"
 			p := r.gateway(flags)
 			r.presents("shop.example")
 			edit := func() {
-				r.write("site.yaml", site, r.certificate(""), r.listenerGateway("", "certificates: ["+blog+", {certificate: shop}]"))
+				r.Write("site.yaml", site, r.certificate(""), r.listenerGateway("", "certificates: ["+blog+", {certificate: shop}]"))
 			}
 			if restart {
 				p.Stop()
@@ -191,13 +191,13 @@ func TestACME_KeepsAFilePairUntilItsSuccessorIsIssued(t *testing.T) {
 
 func TestACME_OrdersAgainAfterDamage(t *testing.T) {
 	r := newACMERig(t)
-	r.write("site.yaml", r.certificate(""), r.site(true))
+	r.Write("site.yaml", r.certificate(""), r.site(true))
 	const flags = "-f site.yaml --data-dir data"
 	p := r.gateway(flags)
 	serial := r.serves("", 1)
 	for i, file := range []string{"default.default.shop.state", "secrets.key"} {
 		p.Stop()
-		r.write("data/acme/"+file, "damaged")
+		r.Write("data/acme/"+file, "damaged")
 		r.run("proxy run "+r.id+" --check --gateway edge "+flags, 0, "its state is lost")
 		p = r.gateway(flags)
 		serial = r.serves(serial, i+2)
@@ -208,12 +208,12 @@ func TestHTTPS_WarningsAndValidCertificates(t *testing.T) {
 	r, ca := newACMERig(t), testca.New()
 	expired := r.filePair(ca, "old", "shop.example", testca.Valid(time.Now().Add(-2*time.Hour), time.Now().Add(-time.Hour)))
 	site, check := siteFor("shop", "shop.example, blog.example"), "proxy run "+r.id+" --check --gateway edge -f site.yaml"
-	r.write("site.yaml", site, r.listenerGateway("", "certificates: ["+expired+"]"))
+	r.Write("site.yaml", site, r.listenerGateway("", "certificates: ["+expired+"]"))
 	r.run(check, 0, "the certificate for shop.example expired", "has no certificate for blog.example")
-	r.write("site.yaml", site,
+	r.Write("site.yaml", site,
 		strings.Replace(r.listenerGateway("", "ACME"), "redirect_https: true", "protocol: tcp, forward: [{service: db}]", 1))
 	r.run(check, 0, "requires an http listener")
-	r.write("site.yaml", site, r.listenerGateway("", "certificates: ["+expired+", "+r.filePair(ca, "new", "*.example")+"]"))
+	r.Write("site.yaml", site, r.listenerGateway("", "certificates: ["+expired+", "+r.filePair(ca, "new", "*.example")+"]"))
 	if out := r.run(check, 0); strings.Contains(out, "warning") {
 		t.Errorf("every host has a valid certificate, but:\n%s", out)
 	}

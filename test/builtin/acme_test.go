@@ -33,7 +33,7 @@ func newACMERig(t *testing.T) *acmeRig {
 	}
 	r := newRig(t)
 	ports, err := procs.FreePorts(1)
-	r.must(err)
+	r.Must(err)
 	return &acmeRig{r, testacme.Start(t, r.port, false), ports[0]}
 }
 
@@ -54,7 +54,7 @@ func (r *acmeRig) site(redirect bool) string {
 
 func (r *acmeRig) apply(flags string, documents ...string) {
 	r.Helper()
-	r.write("next.yaml", documents...)
+	r.Write("next.yaml", documents...)
 	r.run("apply -f next.yaml "+flags, 0)
 }
 
@@ -65,31 +65,24 @@ func (r *acmeRig) gateway(flags string) *procs.Process {
 			need.Missing(r, "Envoy is missing: run `make tools`")
 		}
 		envoy, err := filepath.Abs(envoy)
-		r.must(err)
-		r.env = append(r.env, "PATH="+filepath.Dir(envoy))
+		r.Must(err)
+		r.Env = append(r.Env, "PATH="+filepath.Dir(envoy))
 	}
-	p := r.start("proxy run " + r.id + " --gateway edge " + flags)
-	r.Cleanup(func() {
-		if r.Failed() {
-			r.Log(p.Tail())
-		}
-	})
-	return p
+	return r.start("proxy run " + r.id + " --gateway edge " + flags)
 }
 
 func (r *acmeRig) servers(n int) *procs.Region {
-	r.write("secrets.key", testacme.Secret)
-	region, err := r.group.StartRegionAt(r.Context(), r.binary, n, procs.Place{Settings: map[string]any{"secrets": map[string]string{"key": r.path("secrets.key")}}})
-	r.must(err)
-	r.env = append(r.env, "SUPERCLUSTER_SERVER="+strings.Join(region.GRPC, ","))
+	region, err := r.Group.StartRegionAt(r.Context(), r.binary, n, procs.Place{Secrets: true})
+	r.Must(err)
+	r.Env = append(r.Env, "SUPERCLUSTER_SERVER="+strings.Join(region.GRPC, ","))
 	return region
 }
 
 // twoRegions returns the flags that select each region. The first is the home of the namespace.
 func (r *acmeRig) twoRegions() (dc1, dc2 string) {
 	offset, err := procs.FreeDevOffset(2)
-	r.must(err)
-	r.prints(r.start(fmt.Sprint("dev --regions 2 --port-offset ", offset)), 0, "ready in")
+	r.Must(err)
+	r.Prints(r.start(fmt.Sprint("dev --regions 2 --port-offset ", offset)), 0, "ready in")
 	return fmt.Sprint("--server 127.0.0.1:", 8502+offset), fmt.Sprint("--server 127.0.0.1:", 8512+offset)
 }
 
@@ -180,7 +173,7 @@ func TestACME_IssuesAndRenewsUnderLoad(t *testing.T) {
 			r.servers(1)
 			r.ca.SuggestRenewal(time.Now().Add(48 * time.Hour))
 			r.apply("", r.certificate(""), r.site(true))
-			challenge, release := r.holdValidation(func() { r.prints(r.gateway("--engine "+engine), 0, "is ready") })
+			challenge, release := r.holdValidation(func() { r.Prints(r.gateway("--engine "+engine), 0, "is ready") })
 			r.responds("http://SHOP.example"+challenge, "200")
 			r.responds("http://shop.example"+challenge+"x", "301")
 			r.responds("http://blog.example"+challenge, "301")
@@ -226,20 +219,20 @@ func TestACME_LeaderDiesDuringAnOrder(t *testing.T) {
 	r.apply("", r.certificate(""), r.site(true))
 	r.holdValidation(func() { r.gateway("--engine builtin") })
 	leader, err := region.AwaitLeader(r.Context())
-	r.must(err)
-	r.must(leader.Kill())
+	r.Must(err)
+	r.Must(leader.Kill())
 	r.serves("", 1)
 }
 
 func TestACME_FromFiles(t *testing.T) {
 	r := newACMERig(t)
-	r.write("site.yaml", r.certificate(""), r.site(true))
+	r.Write("site.yaml", r.certificate(""), r.site(true))
 	r.run("proxy run "+r.id+" --gateway edge -f site.yaml --data-dir=", 2, "--data-dir")
 	const flags = "-f site.yaml --data-dir data"
 	var p *procs.Process
 	_, release := r.holdValidation(func() { p = r.gateway(flags) })
-	r.prints(p, 0, "is ready")
-	r.write("site.yaml", r.certificate(""), r.site(false))
+	r.Prints(p, 0, "is ready")
+	r.Write("site.yaml", r.certificate(""), r.site(false))
 	r.responds("http://shop.example/", "403")
 	release()
 	first := r.serves("", 1)
@@ -253,8 +246,9 @@ func TestACME_FromFiles(t *testing.T) {
 	}
 	p.Stop()
 	const state = "data/acme/default.default.shop.state"
-	saved, err := os.ReadFile(r.path(state))
-	if r.must(err); strings.Contains(string(saved), "PRIVATE KEY") {
+	saved, err := os.ReadFile(r.Path(state))
+	r.Must(err)
+	if strings.Contains(string(saved), "PRIVATE KEY") {
 		t.Error("a key is saved in plaintext")
 	}
 }

@@ -16,11 +16,11 @@ func TestDeadBackends_OneOfManyIsEnough(t *testing.T) {
 	r := newRig(t)
 	docs := []string{route("all", "/", "web"), backendAt("web", r.handling(func(http.ResponseWriter, *http.Request) {}), "")}
 	ports, err := procs.FreePorts(20)
-	r.must(err)
+	r.Must(err)
 	for _, port := range ports {
 		docs = append(docs, backendAt("web", port, ""))
 	}
-	r.write("lb.yaml", docs...)
+	r.Write("lb.yaml", docs...)
 	r.proxy("-f lb.yaml")
 	for n := range 50 {
 		if got := r.get("/"); !strings.HasPrefix(got, "200") {
@@ -34,7 +34,7 @@ func TestDeadBackends_AHungOneIsReported(t *testing.T) {
 	port := r.freePort()
 	admin := fmt.Sprint("127.0.0.1:", port)
 	hung := r.handling(func(_ http.ResponseWriter, req *http.Request) { <-req.Context().Done() })
-	r.write("lb.yaml", route("all", "/hung", "web"), backendAt("web", hung, ""),
+	r.Write("lb.yaml", route("all", "/hung", "web"), backendAt("web", hung, ""),
 		fmt.Sprintf("{kind: route, name: status, hosts: ['*'], to: ['%s'], rewrite: {prefix: /status}}", admin))
 	p := r.proxy("-f lb.yaml --admin " + admin)
 	for range 2 {

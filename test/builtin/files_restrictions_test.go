@@ -32,19 +32,19 @@ func (r *rig) reloadHides(p *procs.Process, request func() string, change func()
 func TestFiles_ReplacedListenerServesNoNewRoute(t *testing.T) {
 	r := newRig(t)
 	ca := testca.New()
-	testca.Write(r.path("site"), ca.Issue(testca.Names("127.0.0.1")))
-	chain, err := os.ReadFile(r.path("site.pem"))
-	r.must(err)
-	key, err := os.ReadFile(r.path("site.key"))
-	r.must(err)
+	testca.Write(r.Path("site"), ca.Issue(testca.Names("127.0.0.1")))
+	chain, err := os.ReadFile(r.Path("site.pem"))
+	r.Must(err)
+	key, err := os.ReadFile(r.Path("site.key"))
+	r.Must(err)
 	ports, err := procs.FreePorts(1)
-	r.must(err)
+	r.Must(err)
 	const gateway = "{kind: gateway, name: edge, listeners: [{address: 127.0.0.1, port: %d, %s}]}"
-	r.write("lb.yaml", fmt.Sprintf(gateway, r.port, "name: plain"), respond("public"))
+	r.Write("lb.yaml", fmt.Sprintf(gateway, r.port, "name: plain"), respond("public"))
 	p := r.proxy("-f lb.yaml --gateway edge")
 	r.expect("/", "200 public")
 	r.reloadHides(p, func() string { return r.get("/") }, func() {
-		r.write("lb.yaml", fmt.Sprintf(gateway, ports[0], "name: tls, protocol: https, certificates: [{certificate: site}]"),
+		r.Write("lb.yaml", fmt.Sprintf(gateway, ports[0], "name: tls, protocol: https, certificates: [{certificate: site}]"),
 			fmt.Sprintf("{kind: certificate, name: site, chain: %q, key: %q}", chain, key), respond("private"))
 	})
 	client := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: ca.Pool()}}
@@ -55,7 +55,7 @@ func TestFiles_ReplacedListenerServesNoNewRoute(t *testing.T) {
 func TestFiles_RevokedKeyReachesNoNewRoute(t *testing.T) {
 	r := newRig(t)
 	write := func(key, body string) {
-		r.write("lb.yaml", respond(body), "{kind: access, name: keys, target: {kind: route, name: site}, api_key: {}}",
+		r.Write("lb.yaml", respond(body), "{kind: access, name: keys, target: {kind: route, name: site}, api_key: {}}",
 			fmt.Sprintf("{kind: consumer, name: ann, keys: [{name: a, hash: 'sha256:%x'}, {name: b, hash: 'sha256:%x'}]}",
 				sha256.Sum256([]byte(key)), sha256.Sum256([]byte("kept"))))
 	}

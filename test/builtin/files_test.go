@@ -19,49 +19,49 @@ const changed = " changed\n"
 func TestFiles_ReloadsFailNoRequest(t *testing.T) {
 	r := newRig(t)
 	a, b := r.backend("a"), r.backend("b")
-	r.write("lb.yaml", a.as("web"), route("site", "/", "web"))
+	r.Write("lb.yaml", a.as("web"), route("site", "/", "web"))
 	p := r.proxy("-f lb.yaml")
 	r.expect("/", "200 a")
 	stop := r.load("/", "200")
-	r.after(p, changed, func() { r.write("lb.yaml", b.as("web"), route("site", "/", "web")) })
+	r.after(p, changed, func() { r.Write("lb.yaml", b.as("web"), route("site", "/", "web")) })
 	r.expect("/", "200 b")
 	// The proxy's own check delays the new route, so the old one still needs the service that is removed.
 	const warming = "{kind: resilience, name: next, target: {kind: service, name: next}, proxy_check: {type: http, path: /health, interval: 10s, timeout: 10s}}"
-	r.after(p, changed, func() { r.write("lb.yaml", a.as("next"), route("renamed", "/", "next"), warming) })
+	r.after(p, changed, func() { r.Write("lb.yaml", a.as("next"), route("renamed", "/", "next"), warming) })
 	r.expect("/", "200 a")
-	r.after(p, " 0 records changed", func() { r.must(p.Cmd.Process.Signal(syscall.SIGHUP)) })
+	r.after(p, " 0 records changed", func() { r.Must(p.Cmd.Process.Signal(syscall.SIGHUP)) })
 	stop()
 	for _, want := range []string{"503", "200"} {
 		a.sick.Store(want == "503")
 		wait.For(t, patience, "status "+want, func() bool { return strings.HasPrefix(r.get("/"), want) })
 	}
-	r.after(p, changed, func() { r.write("lb.yaml", route("renamed", "/", "next")) })
+	r.after(p, changed, func() { r.Write("lb.yaml", route("renamed", "/", "next")) })
 	r.expect("/", "503")
 }
 
 func TestFiles_BadFileChangesNothing(t *testing.T) {
 	r := newRig(t)
-	r.write("conf/a.yaml", respond("old"))
+	r.Write("conf/a.yaml", respond("old"))
 	p := r.proxy("-f conf")
-	r.after(p, "error: conf/a.yaml:3: ", func() { r.write("conf/a.yaml", respond("new"), "{kind: service, name: web, namespace: typo}") })
-	r.after(p, "error: conf/b.yaml is empty", func() { r.write("conf/b.yaml"); r.write("conf/a.yaml", respond("new")) })
+	r.after(p, "error: conf/a.yaml:3: ", func() { r.Write("conf/a.yaml", respond("new"), "{kind: service, name: web, namespace: typo}") })
+	r.after(p, "error: conf/b.yaml is empty", func() { r.Write("conf/b.yaml"); r.Write("conf/a.yaml", respond("new")) })
 	r.expect("/", "200 old")
-	r.after(p, " 1 record changed", func() { r.must(os.Remove(r.path("conf/b.yaml"))) })
+	r.after(p, " 1 record changed", func() { r.Must(os.Remove(r.Path("conf/b.yaml"))) })
 	r.expect("/", "200 new")
 }
 
 func TestFiles_WaitsForTheWriter(t *testing.T) {
 	r := newRig(t)
-	r.write("lb.yaml", respond("old"))
+	r.Write("lb.yaml", respond("old"))
 	p := r.proxy("-f lb.yaml")
-	f, err := os.Create(r.path("lb.yaml"))
-	r.must(err)
+	f, err := os.Create(r.Path("lb.yaml"))
+	r.Must(err)
 	_, err = f.WriteString(respond("new"))
-	r.must(err)
+	r.Must(err)
 	if wait.Until(time.Second, 20*time.Millisecond, func() bool { return r.get("/") != "200 old" }) {
 		t.Fatal("the proxy read a file that was still open for writing")
 	}
-	r.after(p, changed, func() { r.must(f.Close()) })
+	r.after(p, changed, func() { r.Must(f.Close()) })
 	r.expect("/", "200 new")
 }
 
@@ -70,26 +70,26 @@ func TestFiles_CertificatesAndNamespaces(t *testing.T) {
 	r := newRig(t)
 	publish := func(version string) *http.Transport {
 		ca := testca.New()
-		testca.Write(r.path("site"), ca.Issue(testca.Names("127.0.0.1")))
-		chain, err := os.ReadFile(r.path("site.pem"))
-		r.must(err)
-		key, err := os.ReadFile(r.path("site.key"))
-		r.must(err)
-		r.write("conf/.."+version+"/lb.yaml",
+		testca.Write(r.Path("site"), ca.Issue(testca.Names("127.0.0.1")))
+		chain, err := os.ReadFile(r.Path("site.pem"))
+		r.Must(err)
+		key, err := os.ReadFile(r.Path("site.key"))
+		r.Must(err)
+		r.Write("conf/.."+version+"/lb.yaml",
 			fmt.Sprintf("{kind: gateway, name: edge, proxies: [%s], listeners: [{name: tls, address: 127.0.0.1, port: %d, protocol: https, certificates: [{certificate: site}]}]}", r.id, r.port),
 			fmt.Sprintf("{kind: certificate, name: site, chain: %q, key: %q}", chain, key),
 			fmt.Sprintf("{kind: route, name: site, hosts: ['*'], backends: [{namespace: %s, service: web}]}", version),
 			fmt.Sprintf("{kind: instance, namespace: %s, service: web, address: 127.0.0.1, port: %d}", version, r.backend(version).port),
 			"{kind: namespace, name: "+version+"}")
-		r.must(os.Symlink(".."+version, r.path("conf/..next")))
-		r.must(os.Rename(r.path("conf/..next"), r.path("conf/..data")))
+		r.Must(os.Symlink(".."+version, r.Path("conf/..next")))
+		r.Must(os.Rename(r.Path("conf/..next"), r.Path("conf/..data")))
 		return &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: ca.Pool()}}
 	}
 	client := publish("v1")
-	r.must(os.Symlink("..data/lb.yaml", r.path("conf/lb.yaml")))
+	r.Must(os.Symlink("..data/lb.yaml", r.Path("conf/lb.yaml")))
 	p := r.proxy("-f conf --gateway edge -t shop -n front")
 	first := fetch(client, "https://"+r.address)
-	r.after(p, " 0 records changed", func() { r.must(p.Cmd.Process.Signal(syscall.SIGHUP)) })
+	r.after(p, " 0 records changed", func() { r.Must(p.Cmd.Process.Signal(syscall.SIGHUP)) })
 	r.after(p, changed, func() { client = publish("v2") })
 	if second := fetch(client, "https://"+r.address); first != "200 v1" || second != "200 v2" {
 		t.Errorf("the responses are %q and %q:\n%s", first, second, p.Tail())
@@ -100,9 +100,9 @@ func TestFiles_Check(t *testing.T) {
 	r := newRig(t)
 	const check = "proxy run lb -f lb.yaml --gateway edge --check -o json"
 	const gateway = "{kind: gateway, name: edge, listeners: [{name: web, address: 127.0.0.1, port: 80}]}"
-	r.write("lb.yaml", gateway, route("site", "/", "typo"))
+	r.Write("lb.yaml", gateway, route("site", "/", "typo"))
 	r.run(check, 0, `"valid": true`, `"documents": 2`, `"lb.yaml:3: route site: `)
-	r.write("lb.yaml", respond("ok"))
+	r.Write("lb.yaml", respond("ok"))
 	r.run(check, 2, `"valid": false`, `no gateway "edge"`)
 
 	var documents, wants []string
@@ -118,13 +118,13 @@ func TestFiles_Check(t *testing.T) {
 	} {
 		documents, wants = append(documents, c[0]), append(wants, fmt.Sprintf("error: lb.yaml:%d: %s", 2*i+1, c[1]))
 	}
-	r.write("lb.yaml", documents...)
+	r.Write("lb.yaml", documents...)
 	r.run(check, 2, wants...)
 }
 
 func TestFlags_Rejected(t *testing.T) {
 	r := newRig(t)
-	r.env = append(r.env, "SUPERCLUSTER_SERVER="+r.address)
+	r.Env = append(r.Env, "SUPERCLUSTER_SERVER="+r.address)
 	command := "proxy run lb --listen " + r.address + " "
 	for flags, want := range map[string]string{
 		"--engine nginx":                   "--engine: ",

@@ -11,7 +11,7 @@ import (
 func TestRegion_ListsFirewallEvents(t *testing.T) {
 	r := newRig(t)
 	r.region()
-	r.write("waf.yaml", "{kind: waf, name: site, target: {kind: route, name: site}, timeout: 30s}")
+	r.Write("waf.yaml", "{kind: waf, name: site, target: {kind: route, name: site}, timeout: 30s}")
 	r.run(operator+"apply -f waf.yaml", 0, "for Envoy only")
 	p := r.proxy("--engine builtin --token-file edge.token")
 	response := r.get("/?q=%27+OR+%271%27%3D%271")
@@ -19,6 +19,6 @@ func TestRegion_ListsFirewallEvents(t *testing.T) {
 	if !strings.HasPrefix(response, "403") || id == "" {
 		t.Fatalf("the response is %q", response)
 	}
-	r.prints(p, 0, id)
+	r.Prints(p, 0, id)
 	wait.For(t, patience, "the event", func() bool { return strings.Contains(r.run(operator+"waf events --rule 942100 -o json", 0), id) })
 }

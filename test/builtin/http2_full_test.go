@@ -44,18 +44,18 @@ type http2Rig struct {
 // http2Proxy forwards to a backend, and tells it the client's protocol. A race or a panic in the proxy fails the test.
 func (r *rig) http2Proxy(protocol string, backend int, documents ...string) http2Rig {
 	ports, err := procs.FreePorts(1)
-	r.must(err)
+	r.Must(err)
 	ca := testca.New()
-	testca.Write(r.path("ca"), ca.Certificate)
-	testca.Write(r.path("site"), ca.Issue(testca.Names("127.0.0.1")))
-	r.write("lb.yaml", append(documents,
+	testca.Write(r.Path("ca"), ca.Certificate)
+	testca.Write(r.Path("site"), ca.Issue(testca.Names("127.0.0.1")))
+	r.Write("lb.yaml", append(documents,
 		fmt.Sprintf("{kind: gateway, name: edge, listeners: [{name: plain, address: 127.0.0.1, port: %d}, {name: tls, address: 127.0.0.1, "+
-			"port: %d, protocol: https, certificates: [{certificate: %q, key: %q}]}]}", ports[0], r.port, r.path("site.pem"), r.path("site.key")),
+			"port: %d, protocol: https, certificates: [{certificate: %q, key: %q}]}]}", ports[0], r.port, r.Path("site.pem"), r.Path("site.key")),
 		"{kind: service, name: web, protocol: "+protocol+"}",
 		fmt.Sprintf("{kind: instance, service: web, address: 127.0.0.1, port: %d}", backend), route("site", "/", "web"),
 		`{kind: transform, name: all, target: {kind: namespace}, request: {headers: {set_template: {x-protocol: "${protocol}"}}}}`)...)
 	p := r.start("proxy run " + r.id + " -f lb.yaml --gateway edge --drain-timeout 1s")
-	r.prints(p, 0, " is ready: ")
+	r.Prints(p, 0, " is ready: ")
 	r.Cleanup(func() {
 		crashed := p.Exited()
 		p.Stop()
@@ -137,7 +137,7 @@ func (r *rig) client(program string, args ...string) (string, error) {
 	defer cancel()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Env, cmd.Stderr = r.group.Dir, r.env, &stderr
+	cmd.Dir, cmd.Env, cmd.Stderr = r.Group.Dir, r.Env, &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		err = fmt.Errorf("%s %q: %w\n%.4000s%s", filepath.Base(program), args, err, out, &stderr)
@@ -156,7 +156,7 @@ func (r *rig) clientPrints(want, program string, args ...string) {
 // upload writes a file with that name, and returns the response of /digest for it.
 func (r *rig) upload() string {
 	data := content(8 << 20)
-	r.must(os.WriteFile(r.path("upload"), data, 0o600))
+	r.Must(os.WriteFile(r.Path("upload"), data, 0o600))
 	return fmt.Sprintf("HTTP/2 %x\n", sha256.Sum256(data))
 }
 
@@ -175,7 +175,7 @@ func TestHTTP2Clients_H2spec(t *testing.T) {
 		for name, target := range map[string][]string{"TLS": {"-t", "-k", "-p", strconv.Itoa(r.port)}, "plaintext": {"-p", r.plain}} {
 			// The exit code does not tell withdrawn cases from others.
 			_, err := r.client(h2spec, append(target, "-h", "127.0.0.1", "--strict", "--timeout", "10", "--junit-report", name)...)
-			report, _ := os.ReadFile(r.path(name))
+			report, _ := os.ReadFile(r.Path(name))
 			cases := h2specCase.FindAllStringSubmatch(string(report), -1)
 			if len(cases) < 140 {
 				r.Fatalf("%s: h2spec ran %d cases: %v", name, len(cases), err)
@@ -212,7 +212,7 @@ func TestHTTP2Clients_Curl(t *testing.T) {
 		}
 		prints(strings.Repeat("2 200\n", 200), "--parallel", "-o", "part#1", "-w", "%{http_version} %{http_code}\n", r.url+"/bytes/[70001-70200]")
 		for size := 70001; size <= 70200; size++ {
-			if got, err := os.ReadFile(r.path(fmt.Sprint("part", size))); !bytes.Equal(got, content(size)) {
+			if got, err := os.ReadFile(r.Path(fmt.Sprint("part", size))); !bytes.Equal(got, content(size)) {
 				r.Fatalf("the response with %d bytes is wrong: %v", size, err)
 			}
 		}
@@ -240,11 +240,11 @@ func TestHTTP2Clients_Chromium(t *testing.T) {
 	chromium := need.Program(t, installClients, cmp.Or(os.Getenv("CHROMIUM"), "chromium"), "chromium-browser", "google-chrome")
 	onEachBackend(t, func(r http2Rig, reports <-chan string) {
 		// The browser resolves no names, so it reaches only the proxy.
-		browser, err := r.group.Start("chromium", "env", "HOME="+r.group.Dir, chromium, "--headless", "--no-sandbox", "--disable-gpu",
+		browser, err := r.Group.Start("chromium", "env", "HOME="+r.Group.Dir, chromium, "--headless", "--no-sandbox", "--disable-gpu",
 			"--disable-quic", "--no-proxy-server", "--disable-background-networking", "--disable-component-update", "--no-first-run",
-			"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--ignore-certificate-errors", "--user-data-dir="+r.path("profile"),
+			"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--ignore-certificate-errors", "--user-data-dir="+r.Path("profile"),
 			r.url+"/page")
-		r.must(err)
+		r.Must(err)
 		defer browser.Stop()
 		select {
 		case report := <-reports:
@@ -264,11 +264,11 @@ func TestHTTP2Clients_PythonGRPC(t *testing.T) {
 	python := need.Program(t, installClients, "../../.tools/python/bin/python")
 	r := newRig(t)
 	script, err := filepath.Abs("testdata/calls.py")
-	r.must(err)
+	r.Must(err)
 	ports, err := procs.FreePorts(1)
-	r.must(err)
-	server, err := r.group.Start("server", python, script, "serve", fmt.Sprint("127.0.0.1:", ports[0]))
-	r.must(err)
+	r.Must(err)
+	server, err := r.Group.Start("server", python, script, "serve", fmt.Sprint("127.0.0.1:", ports[0]))
+	r.Must(err)
 	wait.For(t, patience, "the gRPC server", func() bool { return strings.Contains(server.Output(), "serving") })
 	r.http2Proxy("grpc", ports[0], "{kind: resilience, name: web, target: {kind: service, name: web}, breaker: {failures: 5}}")
 	for _, check := range []string{"unary", "large", "status", "streams", "concurrent", "cancel", "deadlines"} {

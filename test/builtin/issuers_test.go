@@ -19,7 +19,7 @@ func TestForeignIssuers(t *testing.T) {
 		http.NotFound(w, q)
 	}))
 	defer issuer.Close()
-	r.write("ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw})))
+	r.Write("ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw})))
 	namespaces, port := map[string]string{"own": "edge", "listed": "shop", "unlisted": "shop"}, r.backend("web").port
 	documents := []string{"{kind: namespace, name: edge}", "{kind: namespace, name: shop}"}
 	for name, namespace := range namespaces {
@@ -32,7 +32,7 @@ func TestForeignIssuers(t *testing.T) {
 ---
 {kind: route, namespace: edge, name: NAME, hosts: ['*'], prefix: /NAME, backends: [{namespace: SPACE, service: NAME}]}`))
 	}
-	r.write("lb.yaml", documents...)
+	r.Write("lb.yaml", documents...)
 	r.run("proxy run lb -f lb.yaml --check --foreign-issuers= --listen "+r.address, 2, "--foreign-issuers: is empty")
 	p := r.proxy("-f lb.yaml -n edge --issuer-ca ca.pem --foreign-issuers " + issuer.URL + "/listed")
 	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
@@ -43,7 +43,8 @@ func TestForeignIssuers(t *testing.T) {
 			t.Errorf("%s: fetched %t, status %d", name, got, status)
 		}
 	}
-	if r.prints(p, 0, "--foreign-issuers does not list"); strings.Contains(p.Output(), "rejected a resource") {
+	r.Prints(p, 0, "--foreign-issuers does not list")
+	if strings.Contains(p.Output(), "rejected a resource") {
 		t.Errorf("the proxy rejected the host:\n%s", p.Tail())
 	}
 }

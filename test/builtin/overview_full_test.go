@@ -30,7 +30,7 @@ const hostile = `</small><script>document.title='owned'</script><img src=x onerr
 
 func (r *rig) freePort() int {
 	ports, err := procs.FreePorts(1)
-	r.must(err)
+	r.Must(err)
 	return ports[0]
 }
 
@@ -63,7 +63,7 @@ func (r *rig) matches(text func() string, patterns ...string) {
 func (r *rig) adminText(address, path, accept string) func() string {
 	return func() string {
 		req, err := http.NewRequest(http.MethodGet, "http://"+address+path, nil)
-		r.must(err)
+		r.Must(err)
 		req.Header.Set("Accept", accept)
 		res, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 		if err != nil {
@@ -132,7 +132,7 @@ func pemOf(ca *testca.Authority) string {
 
 func TestFailures_HaveCausesInTheLog(t *testing.T) {
 	r := newRig(t)
-	r.write("lb.yaml", r.brokenSite()...)
+	r.Write("lb.yaml", r.brokenSite()...)
 	p := r.proxy("-f lb.yaml")
 	const at = ` backend=127.0.0.1:\d+ error=.*`
 	for _, c := range [][3]string{
@@ -165,7 +165,7 @@ func TestFailures_HaveCausesInTheLog(t *testing.T) {
 		r.get("/injected")
 	}
 	p.Stop()
-	r.exits(p, 0)
+	r.Exits(p, 0)
 	r.matches(p.Output, `route=injected .*suppressed=\d+`)
 	if out := p.Output(); strings.Contains(out, "SECRET") || strings.Contains(out, "\x1b") || strings.Count(out, "route=injected") > 20 {
 		t.Errorf("the log has a query, a control character or too many lines:\n%s", out)
@@ -174,17 +174,17 @@ func TestFailures_HaveCausesInTheLog(t *testing.T) {
 
 func TestFailures_OfTCPAndUDP(t *testing.T) {
 	r := newRig(t)
-	r.write("lb.yaml", "{kind: service, name: db, protocol: tcp}", backendAt("db", r.freePort(), ""),
+	r.Write("lb.yaml", "{kind: service, name: db, protocol: tcp}", backendAt("db", r.freePort(), ""),
 		fmt.Sprintf(`{kind: gateway, name: edge, listeners: [
   {name: a, address: 127.0.0.1, port: %d, protocol: tcp, forward: [{service: db}]},
   {name: b, address: 127.0.0.1, port: %[1]d, protocol: udp, forward: [{service: db}]}]}`, r.port))
 	p := r.proxy("-f lb.yaml --gateway edge")
 	r.get("/")
 	conn, err := net.Dial("udp", r.address)
-	r.must(err)
+	r.Must(err)
 	defer conn.Close()
 	_, err = conn.Write([]byte("x"))
-	r.must(err)
+	r.Must(err)
 	r.matches(p.Output, `forward a connection.* listener=a service=db backend=127.* error=.*refused`,
 		`forward a datagram.* listener=b service=db backend=127.* error=.*refused`)
 }
@@ -192,7 +192,7 @@ func TestFailures_OfTCPAndUDP(t *testing.T) {
 func TestOverview_BackendsAndReloads(t *testing.T) {
 	r := newRig(t)
 	admin, documents := fmt.Sprint("127.0.0.1:", r.freePort()), r.brokenSite()
-	r.write("lb.yaml", documents...)
+	r.Write("lb.yaml", documents...)
 	r.proxy("-f lb.yaml --admin " + admin)
 	status, metrics := r.adminText(admin, "/status", "application/json"), r.adminText(admin, "/metrics", "")
 	r.get("/refused")
@@ -209,11 +209,11 @@ func TestOverview_BackendsAndReloads(t *testing.T) {
 		strings.Contains(got, `"name":"(`) {
 		t.Errorf("the status has a query, or repeats a row: %s", got)
 	}
-	r.write("lb.yaml", "{kind: route, name: a, typo: 1}")
+	r.Write("lb.yaml", "{kind: route, name: a, typo: 1}")
 	r.matches(status, `"problems":\["A change of the configuration was rejected`,
 		`"result":"rejected","errors":\["[^]]*typo`, `"name":"guarded"`)
 	r.matches(metrics, `config_rejected 1`, `config_rejections_total 1`)
-	r.write("lb.yaml", respond("ok"))
+	r.Write("lb.yaml", respond("ok"))
 	r.matches(status, `"problems":\[\]`, `"result":"applied","errors":\[\]`)
 	r.matches(metrics, `config_rejected 0`, `config_rejections_total 1`)
 }
@@ -222,12 +222,12 @@ func TestOverview_CertificateThatWasNeverIssued(t *testing.T) {
 	r := newACMERig(t)
 	admin := fmt.Sprint("127.0.0.1:", r.freePort())
 	status, metrics := r.adminText(admin, "/status", "application/json"), r.adminText(admin, "/metrics", "")
-	r.write("lb.yaml", strings.Replace(r.certificate(""), r.ca.URL, fmt.Sprintf("https://127.0.0.1:%d/dir", r.freePort()), 1), r.site(true))
+	r.Write("lb.yaml", strings.Replace(r.certificate(""), r.ca.URL, fmt.Sprintf("https://127.0.0.1:%d/dir", r.freePort()), 1), r.site(true))
 	r.gateway("-f lb.yaml --data-dir data --admin " + admin)
 	r.matches(status, `"hosts":\["shop.example"\],"state":"not-issued","acme":{"state":"failed",[^}]*refused`,
 		`"state":"closed"[^}]*waiting for a usable`)
 	r.matches(metrics, `certificate_missing{secret="default/shop"} 1`, `certificate_order_failures{secret="default/shop"} [1-9]`)
-	r.write("lb.yaml", r.certificate(""), r.site(true))
+	r.Write("lb.yaml", r.certificate(""), r.site(true))
 	r.matches(status, `"state":"valid","expires":"[^"]+","acme":{"state":"issued"`, `"problems":\[\]`)
 	r.matches(metrics, `certificate_missing{secret="default/shop"} 0`)
 }
@@ -236,7 +236,7 @@ func TestOverview_InstancesWithOneAddress(t *testing.T) {
 	r := newRig(t)
 	admin, b := fmt.Sprint("127.0.0.1:", r.freePort()), r.backend("a")
 	b.sick.Store(true)
-	r.write("lb.yaml", b.as("web"), route("site", "/", "web"),
+	r.Write("lb.yaml", b.as("web"), route("site", "/", "web"),
 		fmt.Sprintf("{kind: instance, service: web, id: two, address: localhost, port: %d, backup: true}", b.port))
 	r.proxy("-f lb.yaml --admin " + admin)
 	status := r.adminText(admin, "/status", "application/json")
@@ -249,7 +249,7 @@ func TestOverview_InstancesWithOneAddress(t *testing.T) {
 func TestOverview_BehindARoute(t *testing.T) {
 	r := newRig(t)
 	port := r.freePort()
-	r.write("lb.yaml", backendAt("own", port, ""), route("all", "/", "own"),
+	r.Write("lb.yaml", backendAt("own", port, ""), route("all", "/", "own"),
 		"{kind: route, name: stats, hosts: ['*'], prefix: /stats, service: own, rewrite: {prefix: /status}}",
 		"{kind: route, name: closed, hosts: ['*'], prefix: /closed, service: own, rewrite: {prefix: /status}}",
 		"{kind: access, name: closed, target: {kind: route, name: closed}, api_key: {}}")
@@ -266,7 +266,7 @@ func TestOverview_WithServers(t *testing.T) {
 	r := newRig(t)
 	region, port := r.region(), r.freePort()
 	admin := fmt.Sprint("127.0.0.1:", port)
-	r.write("own.yaml", backendAt("own", port, ""), route("own", "/status", "own"))
+	r.Write("own.yaml", backendAt("own", port, ""), route("own", "/status", "own"))
 	r.run(operator+"apply -f own.yaml", 0)
 	p := r.proxy("--engine builtin --cert edge.pem --key edge.key --admin " + admin)
 	status := r.adminText(admin, "/status", "application/json")
@@ -276,7 +276,7 @@ func TestOverview_WithServers(t *testing.T) {
 		t.Errorf("a route of a region led to the status: %.100s", got)
 	}
 	r.matches(p.Output, "the admin interface of the proxy cannot be an endpoint")
-	r.must(region.Servers[0].Kill())
+	r.Must(region.Servers[0].Kill())
 	r.matches(status, `"No server is connected: `, `"name":"site"`)
 	r.matches(r.adminText(admin, "/status", ""), `disconnected`)
 }
@@ -285,17 +285,17 @@ func TestOverview_Chromium(t *testing.T) {
 	chromium := need.Program(t, installClients, cmp.Or(os.Getenv("CHROMIUM"), "chromium"), "chromium-browser", "google-chrome")
 	r := newRig(t)
 	admin := fmt.Sprint("127.0.0.1:", r.freePort())
-	r.write("lb.yaml", r.brokenSite()...)
+	r.Write("lb.yaml", r.brokenSite()...)
 	r.proxy("-f lb.yaml --admin " + admin)
 	r.get("/impostor")
-	r.write("lb.yaml", fmt.Sprintf("{kind: %q}", hostile))
+	r.Write("lb.yaml", fmt.Sprintf("{kind: %q}", hostile))
 	r.matches(r.adminText(admin, "/status", ""), "rejected")
 	// The browser resolves no names, so it reaches only the proxy.
-	browser, err := r.group.Start("chromium", "env", "HOME="+r.group.Dir, chromium, "--headless", "--no-sandbox", "--disable-gpu",
+	browser, err := r.Group.Start("chromium", "env", "HOME="+r.Group.Dir, chromium, "--headless", "--no-sandbox", "--disable-gpu",
 		"--no-proxy-server", "--disable-background-networking", "--disable-component-update", "--no-first-run", "--enable-logging=stderr",
-		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--user-data-dir="+r.path("profile"), "--dump-dom",
+		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--user-data-dir="+r.Path("profile"), "--dump-dom",
 		"http://"+admin+"/status?q=")
-	r.must(err)
+	r.Must(err)
 	defer browser.Stop()
 	wait.For(t, clientPatience, "the page", func() bool { return strings.Contains(browser.Output(), "</html>") || browser.Exited() })
 	// Chromium prints elements as tags and text escaped, and logs what the policy of the page has blocked.

@@ -1,7 +1,6 @@
 package builtin
 
 import (
-	"crypto/tls"
 	"os"
 	"regexp"
 	"strings"
@@ -20,24 +19,16 @@ func (r *rig) region() *procs.Region {
 		r.Skip("SKIP: it takes several seconds: run it without -short")
 	}
 	ca := testca.New()
-	ops := ca.Issue(testca.Names("ops.example"))
-	testca.Write(r.path("ca"), ca.Certificate)
-	testca.Write(r.path("ops"), ops)
-	testca.Write(r.path("edge"), ca.Issue(testca.Names("edge.example")))
-	testca.Write(r.path("unlisted"), ca.Issue(testca.Names("unlisted.example")))
-	testca.Write(r.path("node"), ca.Issue(testca.Names("n1", "127.0.0.1")))
-	region, err := r.group.StartRegionAt(r.Context(), r.binary, 1, procs.Place{
-		TLS: &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{ops}},
-		Settings: map[string]any{
-			"tls":       map[string]string{"cert": "node.pem", "key": "node.key", "client-ca": "ca.pem"},
-			"operators": []string{"ops.example"}, "proxies": []string{"edge.example"},
-		},
-	})
-	r.must(err)
-	r.env = append(r.env, "SUPERCLUSTER_SERVER="+region.Leader, "SUPERCLUSTER_CA=ca.pem")
-	r.write("all.yaml", r.backend("a").as("web"), route("site", "/", "web"), "{kind: binding, name: edge, roles: [proxy], subjects: [{token: edge}]}")
+	testca.Write(r.Path("edge"), ca.Issue(testca.Names("edge.example")))
+	testca.Write(r.Path("unlisted"), ca.Issue(testca.Names("unlisted.example")))
+	place := procs.Place{CA: ca, Settings: map[string]any{"proxies": []string{"edge.example"}}}
+	region, err := r.Group.StartRegionAt(r.Context(), r.binary, 1, place)
+	r.Must(err)
+	r.Env = append(r.Env, "SUPERCLUSTER_SERVER="+region.Leader, "SUPERCLUSTER_CA=ca.pem")
+	r.Write("all.yaml", r.backend("a").as("web"), route("site", "/", "web"),
+		"{kind: binding, name: edge, roles: [proxy], subjects: [{token: edge}]}")
 	r.run(operator+"apply -f all.yaml", 0)
-	r.write("edge.token", regexp.MustCompile(`sct_\S+`).FindString(r.run(operator+"token create edge", 0)))
+	r.Write("edge.token", regexp.MustCompile(`sct_\S+`).FindString(r.run(operator+"token create edge", 0)))
 	return region
 }
 
@@ -69,15 +60,15 @@ func TestRegion_RestartsWithoutServers(t *testing.T) {
 	p := r.proxy(flags)
 	r.eventually("200 a")
 	for _, fail := range []func() error{region.Servers[0].Pause, region.Servers[0].Kill} {
-		r.must(fail())
+		r.Must(fail())
 		r.expect("/", "200 a")
 		p.Stop()
-		r.exits(p, 0)
+		r.Exits(p, 0)
 		p = r.proxy(flags)
 		r.expect("/", "200 a")
 	}
-	r.must(region.Restart(0))
-	r.write("next.yaml", respond("next"))
+	r.Must(region.Restart(0))
+	r.Write("next.yaml", respond("next"))
 	wait.WithBackoff(patience, func() bool {
 		apply := r.start(operator + "apply -f next.yaml")
 		<-apply.Ended()
@@ -85,11 +76,12 @@ func TestRegion_RestartsWithoutServers(t *testing.T) {
 	})
 	r.eventually("200 next")
 	p.Stop()
-	files, err := os.ReadDir(r.path("saved"))
-	r.must(err)
+	files, err := os.ReadDir(r.Path("saved"))
+	r.Must(err)
 	for _, f := range files {
-		data, err := os.ReadFile(r.path("saved/" + f.Name()))
-		if r.must(err); strings.Contains(string(data), "sct_") {
+		data, err := os.ReadFile(r.Path("saved/" + f.Name()))
+		r.Must(err)
+		if strings.Contains(string(data), "sct_") {
 			t.Errorf("%s contains the token", f.Name())
 		}
 	}

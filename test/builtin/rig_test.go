@@ -7,8 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"supercluster/test/shell"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testacme"
@@ -30,10 +29,8 @@ const patience = 30 * time.Second
 
 // rig runs the binary in a directory of its own, without the user's environment.
 type rig struct {
-	*testing.T
-	group  *procs.Group
+	shell.Shell
 	binary string
-	env    []string
 	// port and address are where the proxy listens, and id is unique on the machine.
 	port        int
 	address, id string
@@ -41,49 +38,23 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	t.Parallel()
-	r := &rig{T: t, binary: need.Server(t), group: procs.GroupFor(t)}
+	r := &rig{binary: need.Server(t), Shell: shell.New(t, procs.GroupFor(t), patience)}
 	ports, err := procs.FreePorts(1)
-	r.must(err)
+	r.Must(err)
 	r.port, r.address, r.id = ports[0], fmt.Sprint("127.0.0.1:", ports[0]), fmt.Sprint("lb-", ports[0])
-	r.env = []string{"HOME=" + r.group.Dir, "TMPDIR=" + r.group.Dir, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}
+	r.Env = append(r.Env, "TMPDIR="+r.Group.Dir)
 	return r
 }
 
-func (r *rig) must(err error) {
-	r.Helper()
-	if err != nil {
-		r.Fatal(err)
-	}
-}
-
-func (r *rig) path(name string) string { return filepath.Join(r.group.Dir, name) }
-
-// write replaces a file by a rename.
-func (r *rig) write(name string, documents ...string) {
-	r.must(os.MkdirAll(filepath.Dir(r.path(name)), 0o700))
-	r.must(os.WriteFile(r.path(".new"), []byte(strings.Join(documents, "\n---\n")), 0o600))
-	r.must(os.Rename(r.path(".new"), r.path(name)))
-}
-
 func (r *rig) start(args string) *procs.Process {
-	p, err := r.group.Start("command", slices.Concat([]string{"env", "-i"}, r.env, []string{r.binary}, strings.Fields(args))...)
-	r.must(err)
-	return p
-}
-
-// exits waits for an exit code, and returns the output.
-func (r *rig) exits(p *procs.Process, code int) string {
 	r.Helper()
-	if !wait.Until(patience, time.Millisecond, p.Exited) || p.Cmd.ProcessState.ExitCode() != code {
-		r.Fatalf("%v did not exit with code %d:\n%s", p.Cmd.Args, code, p.Tail())
-	}
-	return p.Output()
+	return r.Start("command", append([]string{r.binary}, strings.Fields(args)...)...)
 }
 
 // run requires a command to exit with a code and to print some texts.
 func (r *rig) run(args string, code int, wants ...string) string {
 	r.Helper()
-	out := r.exits(r.start(args), code)
+	out := r.Exits(r.start(args), code)
 	for _, want := range wants {
 		if !strings.Contains(out, want) {
 			r.Errorf("%s did not print %q:\n%s", args, want, out)
@@ -99,16 +70,8 @@ func (r *rig) proxy(flags string) *procs.Process {
 		flags += " --listen " + r.address
 	}
 	p := r.start("proxy run " + r.id + " " + flags)
-	r.prints(p, 0, "proxy "+r.id+" is ready: listening on "+r.address)
+	r.Prints(p, 0, "proxy "+r.id+" is ready: listening on "+r.address)
 	return p
-}
-
-func (r *rig) prints(p *procs.Process, from int, want string) {
-	r.Helper()
-	printed := func() bool { return strings.Contains(p.Output()[from:], want) }
-	if wait.Until(patience, 2*time.Millisecond, func() bool { return printed() || p.Exited() }); !printed() {
-		r.Fatalf("the proxy did not print %q:\n%s", want, p.Tail())
-	}
 }
 
 // after makes a change and waits until the proxy prints a text.
@@ -116,7 +79,7 @@ func (r *rig) after(p *procs.Process, want string, change func()) {
 	r.Helper()
 	from := len(p.Output())
 	change()
-	r.prints(p, from, want)
+	r.Prints(p, from, want)
 }
 
 // fetch returns the status and the body of a response, or the error.

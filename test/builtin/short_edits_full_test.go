@@ -17,7 +17,7 @@ func TestShort_EditsOfCheckedRoutesFailNoRequest(t *testing.T) {
 	r.run(operator+"delete route site", 0)
 	a, b := r.backend("a"), r.backend("b")
 	apply := func(documents ...string) {
-		r.write("lb.yaml", documents...)
+		r.Write("lb.yaml", documents...)
 		r.run(operator+"apply -f lb.yaml --set s --prune", 0)
 	}
 	apply("{kind: route, name: shop, hosts: ['*'], service: long}",
@@ -43,10 +43,10 @@ func TestShort_EditsOfCheckedRoutesFailNoRequest(t *testing.T) {
 func TestShort_DeleteKeepsBackendsWithUnseenUsers(t *testing.T) {
 	r := newRig(t)
 	r.region()
-	r.write("rbac.yaml", "{kind: binding, name: ci, roles: [editor], namespaces: [default], subjects: [{token: ci}]}")
+	r.Write("rbac.yaml", "{kind: binding, name: ci, roles: [editor], namespaces: [default], subjects: [{token: ci}]}")
 	r.run(operator+"apply -f rbac.yaml", 0)
-	r.write("ci", regexp.MustCompile(`sct_\S+`).FindString(r.run(operator+"token create ci", 0)))
-	r.write("lb.yaml", shortRoute("shop", "", "127.0.0.1:1"))
+	r.Write("ci", regexp.MustCompile(`sct_\S+`).FindString(r.run(operator+"token create ci", 0)))
+	r.Write("lb.yaml", shortRoute("shop", "", "127.0.0.1:1"))
 	r.run("--token-file ci apply -f lb.yaml", 0)
 	r.run("--token-file ci route delete shop", 0, "service shop kept: you may not list")
 	r.run(operator+"route delete shop", 0, "service shop deleted")

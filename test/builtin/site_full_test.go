@@ -33,14 +33,14 @@ func isolated(t *testing.T, ipv6 bool) bool {
 		need.Missing(t, "network namespaces require CAP_SYS_ADMIN: %v", err)
 	}
 	r := newRig(t)
-	r.must(err)
+	r.Must(err)
 	defer network.Close()
 	host, err := network.Add()
-	r.must(err)
+	r.Must(err)
 	if !ipv6 {
-		r.must(host.Sysctl("ipv6/conf/all/disable_ipv6", "1"))
+		r.Must(host.Sysctl("ipv6/conf/all/disable_ipv6", "1"))
 	}
-	r.must(host.Inside(func() error {
+	r.Must(host.Inside(func() error {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 		cmd.Env = append(os.Environ(), marker+"=1")
 		if out, err := cmd.CombinedOutput(); err != nil {
@@ -54,8 +54,8 @@ func isolated(t *testing.T, ipv6 bool) bool {
 // fourLines writes a site, and returns its CA and its command.
 func (r *rig) fourLines() (*testacme.CA, string) {
 	ca := testacme.Start(r, 80, false)
-	r.write("ca.pem", ca.PEM)
-	r.write("lb.yaml", fmt.Sprintf("kind: route\nname: shop\nhosts: [shop.example]\nto: [127.0.0.1:%d, 127.0.0.1:%d]\n",
+	r.Write("ca.pem", ca.PEM)
+	r.Write("lb.yaml", fmt.Sprintf("kind: route\nname: shop\nhosts: [shop.example]\nto: [127.0.0.1:%d, 127.0.0.1:%d]\n",
 		r.backend("a").port, r.backend("b").port))
 	return ca, "proxy run -f lb.yaml --acme ops@example.org --acme-ca ca.pem --acme-directory " + ca.URL
 }
@@ -85,19 +85,19 @@ func TestSite_InFourLines(t *testing.T) {
 	r := newRig(t)
 	ca, command := r.fourLines()
 	p := r.start(command)
-	r.prints(p, 0, "is ready")
+	r.Prints(p, 0, "is ready")
 	r.awaitSite(ca, "127.0.0.1", "shop.example", "a")
 	r.awaitSite(ca, "::1", "shop.example", "b")
-	text, err := os.ReadFile(r.path("lb.yaml"))
-	r.must(err)
-	edit := func(hosts string) { r.write("lb.yaml", strings.Replace(string(text), "shop.example", hosts, 1)) }
+	text, err := os.ReadFile(r.Path("lb.yaml"))
+	r.Must(err)
+	edit := func(hosts string) { r.Write("lb.yaml", strings.Replace(string(text), "shop.example", hosts, 1)) }
 	r.after(p, changed, func() { edit("shop.example, blog.example") })
 	r.awaitSite(ca, "127.0.0.1", "blog.example", "a")
 	r.after(p, "only through DNS", func() { edit("'*.example'") })
 
 	next := r.start(command)
-	r.prints(next, 0, "is ready")
-	r.exits(p, 0)
+	r.Prints(next, 0, "is ready")
+	r.Exits(p, 0)
 	r.awaitSite(ca, "::1", "blog.example", "a")
 	if orders := ca.Requests(testacme.NewOrder); orders != 2 {
 		t.Errorf("%d orders for two hosts", orders)
@@ -112,16 +112,16 @@ func TestSite_WithoutIPv6OrPorts(t *testing.T) {
 	ca, command := r.fourLines()
 	for _, address := range []string{"0.0.0.0:80", "0.0.0.0:443"} {
 		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp4", address)
-		r.must(err)
+		r.Must(err)
 		r.run(command, 5, address+" is in use", "stop the program")
-		r.must(l.Close())
+		r.Must(l.Close())
 	}
 	setpriv, err := exec.LookPath("setpriv")
-	r.must(err)
-	env := r.env
-	r.env = append(r.env, setpriv, "--bounding-set=-net_bind_service", "--inh-caps=-all")
+	r.Must(err)
+	env := r.Env
+	r.Env = append(r.Env, setpriv, "--bounding-set=-net_bind_service", "--inh-caps=-all")
 	r.run(command, 5, "no permission", "setcap")
-	r.env = env
-	r.prints(r.start(command), 0, "is ready")
+	r.Env = env
+	r.Prints(r.start(command), 0, "is ready")
 	r.awaitSite(ca, "127.0.0.1", "shop.example", "a")
 }

@@ -14,15 +14,15 @@ import (
 func TestRegion_StatusNamesWhatTheProxyLacks(t *testing.T) {
 	r := newRig(t)
 	r.region()
-	r.write("login.yaml", "session_keys: ["+base64.StdEncoding.EncodeToString([]byte(strings.Repeat("a", 32)))+"]")
-	r.write("own.conf", `SecRule REQUEST_URI "@streq /a" "id:10001,phase:1,deny,status:403"`)
+	r.Write("login.yaml", "session_keys: ["+base64.StdEncoding.EncodeToString([]byte(strings.Repeat("a", 32)))+"]")
+	r.Write("own.conf", `SecRule REQUEST_URI "@streq /a" "id:10001,phase:1,deny,status:403"`)
 	ports, err := procs.FreePorts(1)
-	r.must(err)
+	r.Must(err)
 	const flags = "--engine builtin --token-file edge.token "
 	r.proxy(flags + "--rules owner=own.conf")
 	complete := r.start(fmt.Sprintf("proxy run lb-%d %s --listen 127.0.0.1:%[1]d --rules own=own.conf --secrets login.yaml", ports[0], flags))
-	r.prints(complete, 0, "is ready")
-	r.write("next.yaml", route("script", "/script", "web"),
+	r.Prints(complete, 0, "is ready")
+	r.Write("next.yaml", route("script", "/script", "web"),
 		"{kind: transform, name: x, target: {kind: route, name: script}, lua: 'function envoy_on_request(h) end'}",
 		"{kind: access, name: x, target: {kind: route, name: site}, login: {issuer: 'https://"+r.address+"', client_id: shop}}",
 		"{kind: waf, name: x, target: {kind: route, name: site}, rule_sets: [own]}")

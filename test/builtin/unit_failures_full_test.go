@@ -36,8 +36,8 @@ type unitRig struct {
 
 func newUnitRig(t *testing.T) *unitRig {
 	r := &unitRig{rig: newRig(t)}
-	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: r.path("notify")})
-	r.must(err)
+	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: r.Path("notify")})
+	r.Must(err)
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		for buffer := make([]byte, 4096); ; {
@@ -59,14 +59,14 @@ func newUnitRig(t *testing.T) *unitRig {
 		_ = manager.Close()
 		reading.Wait()
 	})
-	r.env = append(r.env, "NOTIFY_SOCKET="+r.path("notify"), "RUNTIME_DIRECTORY="+r.path(""))
+	r.Env = append(r.Env, "NOTIFY_SOCKET="+r.Path("notify"), "RUNTIME_DIRECTORY="+r.Path(""))
 	program, err := os.ReadFile(r.binary)
-	r.must(err)
+	r.Must(err)
 	syscall.ForkLock.Lock() // a child of another test would keep the file open for writing
 	defer syscall.ForkLock.Unlock()
-	r.must(os.WriteFile(r.path("new"), program, 0o700))
-	r.must(os.Symlink(r.binary, r.path("program")))
-	r.binary = r.path("program")
+	r.Must(os.WriteFile(r.Path("new"), program, 0o700))
+	r.Must(os.Symlink(r.binary, r.Path("program")))
+	r.binary = r.Path("program")
 	return r
 }
 
@@ -91,7 +91,7 @@ func (r *unitRig) startUnit(flags string) *procs.Process {
 // upgrade replaces the program and reloads. It waits for a text, since the new process inherits the output of the command.
 func (r *unitRig) upgrade(p *procs.Process, want string) {
 	r.Helper()
-	r.must(os.Rename(r.path("new"), r.binary))
+	r.Must(os.Rename(r.Path("new"), r.binary))
 	reload := r.start(fmt.Sprint("proxy reload --timeout 1m ", p.Cmd.Process.Pid))
 	if !wait.Until(patience, time.Millisecond, func() bool { return strings.Contains(reload.Output(), want) }) {
 		r.Fatalf("the reload did not print %q:\n%s", want, reload.Output())
@@ -102,16 +102,16 @@ func TestUnit_UpgradeAfterAMoveToAPortInUse(t *testing.T) {
 	for name, saved := range map[string]bool{"with a copy": true, "without": false} {
 		t.Run(name, func(t *testing.T) {
 			r := newUnitRig(t)
-			r.write("lb.yaml", listenersOn(r.port), respond("ok"))
+			r.Write("lb.yaml", listenersOn(r.port), respond("ok"))
 			old := r.startUnit("--data-dir data")
-			r.after(old, "in use", func() { r.write("lb.yaml", listenersOn(r.backend("a").port), respond("ok")) })
+			r.after(old, "in use", func() { r.Write("lb.yaml", listenersOn(r.backend("a").port), respond("ok")) })
 			if saved {
 				r.upgrade(old, "error: "+notReloaded)
-				r.exits(old, 0)
+				r.Exits(old, 0)
 			} else {
 				// The old process writes a missing copy again, unless a file has taken the place of the directory.
 				wait.For(t, patience, "the loss of the copy", func() bool {
-					return os.RemoveAll(r.path("data")) == nil && os.WriteFile(r.path("data"), nil, 0o600) == nil
+					return os.RemoveAll(r.Path("data")) == nil && os.WriteFile(r.Path("data"), nil, 0o600) == nil
 				})
 				r.upgrade(old, "has failed to start")
 				if len(r.heard("MAINPID=")) > 0 {
@@ -126,14 +126,14 @@ func TestUnit_UpgradeAfterAMoveToAPortInUse(t *testing.T) {
 func TestUnit_UpgradeUnstoresWhatOnlyTheOldProcessHad(t *testing.T) {
 	r := newUnitRig(t)
 	ports, err := procs.FreePorts(1)
-	r.must(err)
+	r.Must(err)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	r.must(err)
-	r.write("lb.yaml", listenersOn(r.port, ports[0]), respond("ok"))
+	r.Must(err)
+	r.Write("lb.yaml", listenersOn(r.port, ports[0]), respond("ok"))
 	old := r.startUnit("")
 	// The old process must keep its second port until the upgrade, while the files name another that is free by then.
-	r.after(old, "in use", func() { r.write("lb.yaml", listenersOn(r.port, taken.Addr().(*net.TCPAddr).Port), respond("ok")) })
-	r.must(taken.Close())
+	r.after(old, "in use", func() { r.Write("lb.yaml", listenersOn(r.port, taken.Addr().(*net.TCPAddr).Port), respond("ok")) })
+	r.Must(taken.Close())
 	r.upgrade(old, "upgraded: ")
 	wait.For(t, patience, "the new main process", func() bool { return len(r.heard("MAINPID=")) > 0 })
 	before, _, _ := strings.Cut(strings.Join(r.heard(""), "\n"), "MAINPID=")
@@ -154,24 +154,24 @@ func TestFiles_RestartAfterAPortInUse(t *testing.T) {
 			} else if name == "protected" {
 				edit = append(edit, requireKey)
 			}
-			r.write("lb.yaml", listenersOn(r.port), respond("old"))
+			r.Write("lb.yaml", listenersOn(r.port), respond("old"))
 			p := r.proxy(flags)
 			if name != "stopped" {
-				r.after(p, "reloaded: ", func() { r.write("lb.yaml", edit...) })
+				r.after(p, "reloaded: ", func() { r.Write("lb.yaml", edit...) })
 				edit[1] = respond("newer")
-				r.after(p, "reloaded: ", func() { r.write("lb.yaml", edit...) })
+				r.after(p, "reloaded: ", func() { r.Write("lb.yaml", edit...) })
 			}
 			p.Stop()
-			r.write("lb.yaml", edit...)
+			r.Write("lb.yaml", edit...)
 			want := map[string]string{"added": "200 newer", "moved": "200 newer", "stopped": "200 old", "protected": "401"}[name]
 			for range 2 {
 				p.Stop()
 				p = r.proxy(flags)
-				r.prints(p, 0, "starts with the last valid configuration")
-				r.prints(p, 0, notReloaded)
+				r.Prints(p, 0, "starts with the last valid configuration")
+				r.Prints(p, 0, notReloaded)
 				r.expect("/", want)
 			}
-			r.after(p, "reloaded: ", func() { r.write("lb.yaml", listenersOn(r.port), respond("corrected")) })
+			r.after(p, "reloaded: ", func() { r.Write("lb.yaml", listenersOn(r.port), respond("corrected")) })
 			r.expect("/", "200 corrected")
 		})
 	}
@@ -181,36 +181,36 @@ func TestFiles_LoadedOnceThePortIsFree(t *testing.T) {
 	const flags = "-f lb.yaml --gateway edge --data-dir data"
 	r := newRig(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	r.must(err)
-	r.write("lb.yaml", listenersOn(r.port), respond("old"))
+	r.Must(err)
+	r.Write("lb.yaml", listenersOn(r.port), respond("old"))
 	r.proxy(flags).Stop()
-	r.write("lb.yaml", listenersOn(r.port, taken.Addr().(*net.TCPAddr).Port), respond("new"))
+	r.Write("lb.yaml", listenersOn(r.port, taken.Addr().(*net.TCPAddr).Port), respond("new"))
 	p := r.proxy(flags)
 	r.expect("/", "200 old")
-	r.after(p, "documents, ", func() { r.must(taken.Close()) })
+	r.after(p, "documents, ", func() { r.Must(taken.Close()) })
 	r.expect("/", "200 new")
 }
 
 func TestUnit_AccessLogIsTriedAgain(t *testing.T) {
 	r := newUnitRig(t)
 	const log = "{kind: telemetry, name: log, target: {kind: gateway, name: edge}, access_log: {to: logs/later/access.log}}"
-	r.write("logs/other")
-	r.write("lb.yaml", listenersOn(r.port), respond("ok"), log)
+	r.Write("logs/other")
+	r.Write("lb.yaml", listenersOn(r.port), respond("ok"), log)
 	r.run("proxy run -f lb.yaml --check --allow-path logs", 0, "cannot write the access log")
 	p := r.startUnit("--allow-path logs")
 	reload := fmt.Sprint("proxy reload --timeout 1m ", p.Cmd.Process.Pid)
-	r.write("lb.yaml", strings.Replace(listenersOn(r.port), "port:", "deny_clients: [127.0.0.1], port:", 1), respond("ok"), log)
+	r.Write("lb.yaml", strings.Replace(listenersOn(r.port), "port:", "deny_clients: [127.0.0.1], port:", 1), respond("ok"), log)
 	r.run(reload, 2, "cannot open the access log")
 	if got := r.get("/"); strings.HasPrefix(got, "200") {
 		t.Errorf("the new restriction is not applied: %s", got)
 	}
-	r.write("lb.yaml", listenersOn(r.port), respond("ok"), log)
+	r.Write("lb.yaml", listenersOn(r.port), respond("ok"), log)
 	r.run(reload, 2, "cannot open the access log")
 
-	r.must(os.Mkdir(r.path("logs/later"), 0o700))
+	r.Must(os.Mkdir(r.Path("logs/later"), 0o700))
 	wait.For(t, patience, "an entry", func() bool {
 		r.expect("/logged", "200 ok")
-		text, _ := os.ReadFile(r.path("logs/later/access.log"))
+		text, _ := os.ReadFile(r.Path("logs/later/access.log"))
 		return strings.Contains(string(text), "/logged")
 	})
 	r.run(reload, 0)
@@ -223,8 +223,8 @@ func TestACME_WarnsAServedTenantOfAWildcard(t *testing.T) {
 	r := newACMERig(t)
 	r.servers(1)
 	r.run("tenant create shop", 0)
-	r.write("edge.yaml", r.listenerGateway("serves: [{tenant: shop, hosts: ['*.shop.example']}],", "ACME"))
+	r.Write("edge.yaml", r.listenerGateway("serves: [{tenant: shop, hosts: ['*.shop.example']}],", "ACME"))
 	r.run("apply -f edge.yaml", 0)
-	r.write("shop.yaml", "{kind: route, name: all, hosts: ['*.eu.shop.example'], answer: {status: 200}}")
+	r.Write("shop.yaml", "{kind: route, name: all, hosts: ['*.eu.shop.example'], answer: {status: 200}}")
 	r.run("apply -t shop -f shop.yaml", 0, "obtains no certificate for *.eu.shop.example")
 }

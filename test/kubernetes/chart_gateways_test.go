@@ -39,10 +39,10 @@ supercluster -t shop route put web --host shop.example --prefix / --service web`
 
 // awaitChartGateways waits until the old pods are gone, and each new one reaches the backend.
 func awaitChartGateways(s *release) {
-	s.t.Helper()
+	s.Helper()
 	s.ready("deployment/sc-gateway-edge", "deployment/sc-gateway-envoy")
 	var addresses []string
-	s.eventually(func() error {
+	s.Eventually(func() error {
 		addresses = strings.Fields(s.kubectl("get", "pods", chartGateways, "-o", "jsonpath={..podIP} {..deletionTimestamp}"))
 		if len(addresses) != 2 {
 			return fmt.Errorf("the gateways have other pods than one each: %q", addresses)

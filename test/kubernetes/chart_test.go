@@ -60,18 +60,18 @@ func reinstallChart(s *release, uninstall string) {
 	}
 	before := keys()
 	if _, err := s.tryUpgrade("--set", "tlsSecret=sc-tls,certificates.extraNames=null"); err == nil || !strings.Contains(err.Error(), "would lose their generated") {
-		s.t.Fatalf("an upgrade that drops the keys: %v", err)
+		s.Fatalf("an upgrade that drops the keys: %v", err)
 	}
 	s.sh(uninstall)
 	s.kubectl("delete", "secret", "sc-key")
 	if _, err := s.tryInstall("sc", "deploy/helm"); err == nil {
-		s.t.Fatal("the chart was installed on existing volumes without their key")
+		s.Fatal("the chart was installed on existing volumes without their key")
 	}
 	s.await("Secret sc-key is missing", "logs", "job/sc-setup")
 	s.sh("kubectl create -f sc-keys.yaml || kubectl -n mesh get secret sc-key")
 	s.upgrade("--set", federationValues)
 	if keys() != before {
-		s.t.Error("the keys changed")
+		s.Error("the keys changed")
 	}
 	s.awaitCLI("before", "secret", "get", "db", "--field", "password")
 }
@@ -97,7 +97,7 @@ kubectl -n east create secret tls edge --cert tls/edge.pem --key tls/edge.key`)
 	s.upgrade("--set", "image="+image+","+federationValues)
 	s.ready("deployment/sc-gateway-edge")
 	if got := s.kubectl("get", "secrets,cronjobs", "-o", "name"); strings.Contains(got, "/sc-") {
-		s.t.Errorf("a release with its own Secrets gained generated ones:\n%s", got)
+		s.Errorf("a release with its own Secrets gained generated ones:\n%s", got)
 	}
 	s.await("sc-2", "exec", "sc-0", "-c", "server", "--", "supercluster", "members", "--server", "sc-1.sc-nodes:8502")
 	return s

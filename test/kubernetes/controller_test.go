@@ -58,7 +58,7 @@ func qualityOfService(m *mesh) {
 		}
 		pod := workload{name: "default", image: busyboxImage, container: c.container, spec: c.spec}.template()
 		n.awaitOutput(c.want+" supercluster-init", func() (string, error) {
-			return n.try("{apiVersion: v1, kind: Pod, "+pod+"}", "kubectl", "-n", n.namespace, "create", "--dry-run=server", "-f", "-",
+			return n.Exec("{apiVersion: v1, kind: Pod, "+pod+"}", "kubectl", "-n", n.namespace, "create", "--dry-run=server", "-f", "-",
 				"-o", "jsonpath={.status.qosClass} {.spec.initContainers[0].name}")
 		})
 	}
@@ -91,7 +91,7 @@ func bindingResource(m *mesh) {
 		"{services: [payments], subjects: [{kubernetes: {account: b/bob}}]}": "ServiceAccount of this namespace",
 	} {
 		if _, err := m.tryApply(customResource("WorkloadBinding", "worker", spec)); err == nil || !strings.Contains(err.Error(), want) {
-			m.t.Errorf("%s: got %v, want an error with %q", spec, err, want)
+			m.Errorf("%s: got %v, want an error with %q", spec, err, want)
 		}
 	}
 	m.apply(customResource("WorkloadBinding", "worker", "{services: [payments], roles: [reader], "+subjects))
@@ -100,9 +100,9 @@ func bindingResource(m *mesh) {
 		_, err := m.region.tryCLI("rbac", "check", "-n", namespace, "--as", "kubernetes:kubernetes/team/worker", "get", "route", "a")
 		return err
 	}
-	m.check(check("team"))
+	m.Must(check("team"))
 	if check("default") == nil {
-		m.t.Error("the role applies in another namespace")
+		m.Error("the role applies in another namespace")
 	}
 	m.kubectl("delete", "workloadbinding/worker")
 	m.awaitOutput("exit status", func() (string, error) { return fmt.Sprint(check("team")), nil })
@@ -158,7 +158,7 @@ kubectl -n controller create secret tls fallback --cert tls.crt --key tls.key`)
 		site.succeeds("balancer", request(proxyHeader, "plain.test"), "HTTP_X_REAL_IP=198.51.100.9")
 		site.succeeds("balancer", request(proxyHeader, "secure.test"), "HTTP/1.1 308")
 		if out, _ := site.tryExec("direct", request(proxyHeader, "plain.test")); strings.Contains(out, "HTTP_") { // it is closed
-			m.t.Errorf("%s serves a PROXY header from an untrusted peer:\n%s", engine, out)
+			m.Errorf("%s serves a PROXY header from an untrusted peer:\n%s", engine, out)
 		}
 	}
 

@@ -95,7 +95,7 @@ func (e enforcement) destination() {
 		e.shop.succeeds("gate", ": >/tmp/checks", "")
 		from.contains(from.must(from.tryExec("client", request("Cookie: ok"))), "200")
 		if checks := e.shop.must(e.shop.tryExec("gate", "wc -l </tmp/checks")); checks != "1" {
-			from.t.Errorf("%s from %s was checked %s times", request(), from.namespace, checks)
+			from.Errorf("%s from %s was checked %s times", request(), from.namespace, checks)
 		}
 	}
 	for _, from := range callers {
@@ -134,7 +134,7 @@ func (e enforcement) outsideTheMesh() {
 
 // staysProtected makes requests without credentials during a change, and checks that all receive 401.
 func (e enforcement) staysProtected(change func()) {
-	e.site.t.Helper()
+	e.site.Helper()
 	requests := []string{statusOf("web.shop")}
 	for _, host := range []string{"shop.test", "service.test", "external.test", "basic.test"} {
 		requests = append(requests, throughIngress(host))
@@ -144,7 +144,7 @@ func (e enforcement) staysProtected(change func()) {
 	change()
 	const more = "cd /tmp; n=$(wc -l <seen); until [ $(wc -l <seen) -gt $((n + 100)) ]; do sleep 1; done; rm run; sort -u seen"
 	if seen := e.site.must(e.site.tryExec("client", more)); seen != "401" {
-		e.site.t.Errorf("the requests received %q", seen)
+		e.site.Errorf("the requests received %q", seen)
 	}
 }
 

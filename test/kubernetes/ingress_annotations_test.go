@@ -34,7 +34,7 @@ func ingressAnnotations(m *mesh) {
 			"spec: {ingressClassName: supercluster, rules: [{host: "+name+".test}], defaultBackend: {service: {name: web, port: {number: 80}}}}"))
 	}
 	expect := func(target, header, want string) {
-		m.t.Helper()
+		m.Helper()
 		host, path, _ := strings.Cut(target, "/")
 		site.succeeds("client", fmt.Sprintf(`(printf 'GET /%s HTTP/1.1\r\nHost: %s.test\r\n%s\r\nConnection: close\r\n\r\n'; sleep 2) |
 nc -w 10 supercluster-ingress.controller 80`, path, host, header), want)

@@ -8,9 +8,9 @@ const controllerPods = "app.kubernetes.io/name=supercluster-controller"
 
 // rejects checks that a pod is not admitted, with an error that contains want.
 func (r *rig) rejects(w workload, want string) {
-	r.t.Helper()
+	r.Helper()
 	if _, err := r.tryApply(w.pod()); err == nil || !strings.Contains(err.Error(), want) {
-		r.t.Errorf("creating the pod %s returned %v, want an error with %q", w.name, err, want)
+		r.Errorf("creating the pod %s returned %v, want an error with %q", w.name, err, want)
 	}
 }
 
@@ -61,7 +61,7 @@ func lateClaimedService(m *mesh) {
 		"--", "sleep", "1d")
 	_, err := m.tryApply(serviceFor("claimed", "early", httpPort, ""))
 	if err == nil || !strings.Contains(err.Error(), "would not protect it") {
-		m.t.Errorf("creating a Service that does not reach its pod returned %v", err)
+		m.Errorf("creating a Service that does not reach its pod returned %v", err)
 	}
 	m.apply(serviceFor("unclaimed", "early", httpPort, ""))
 }
@@ -71,7 +71,7 @@ func identityRequiresBinding(m *mesh) {
 	m.run(workload{name: "relabelled", script: serveName + idle})
 	const relabel = `{"metadata": {"labels": {"app": "payments"}}}`
 	if _, err := m.tryKubectl("patch", "pod/relabelled", "-p", relabel); err == nil || !strings.Contains(err.Error(), "would not protect it") {
-		m.t.Errorf("relabelling a pod into a claimed Service returned %v", err)
+		m.Errorf("relabelling a pod into a claimed Service returned %v", err)
 	}
 	// The webhook does not see this change, like one while the controller is down.
 	m.kubectl("patch", "pod/relabelled", "--subresource=status", "-p", relabel)
@@ -92,7 +92,7 @@ func identityRequiresBinding(m *mesh) {
 	m.succeeds("relabelled", fetch("web/cgi-bin/env"), "/ns/apps/service/relabelled")
 	m.contains(m.get("pod/by-annotation", "{.status.phase}"), "Pending")
 	if got := m.cli("service", "get", "payments"); strings.Contains(got, "relabelled") || strings.Contains(got, "by-annotation") {
-		m.t.Errorf("a pod without a binding is an instance:\n%s", got)
+		m.Errorf("a pod without a binding is an instance:\n%s", got)
 	}
 }
 

@@ -41,7 +41,7 @@ func engineOfPods(m *mesh) {
 			want = envoyImage + " supercluster-bin supercluster-tmp"
 		}
 		if got := m.get(pod, "{.spec.initContainers[1].image} {.spec.volumes[?(@.emptyDir)].name}"); !strings.HasSuffix(got, want) {
-			m.t.Errorf("%s has %q, want %q", pod, got, want)
+			m.Errorf("%s has %q, want %q", pod, got, want)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func TestMeshGuide(t *testing.T) {
 	r := newRig(t, "")
 	s, shop := &release{rig: r.own("mesh"), name: "sc"}, r.own("shop")
 	ports, err := procs.FreePorts(1)
-	r.check(err)
+	r.Must(err)
 	p := r.page("docs/kubernetes/mesh.md",
 		"registry.example.org/supercluster:1", image+","+smallValues+","+smallController+" '"+localPeers+"'",
 		"envoyproxy/envoy:v1.40.0", envoyImage, "busybox:1.37", busyboxImage, "sc.example.org", "sc.mesh.svc",
@@ -25,7 +25,7 @@ func TestMeshGuide(t *testing.T) {
 	// These steps can be repeated, so an election or a broken port forwarding on a slow machine does not fail them.
 	repeat := func(script, want string) {
 		t.Helper()
-		r.write("step", endJobs+script)
+		r.Write("step", endJobs+script)
 		s.awaitOutput(want, func() (string, error) { return s.tryScript("timeout 2m bash -euo pipefail step") })
 	}
 	step := func(heading, want string) {
@@ -70,8 +70,8 @@ func TestMeshGuide(t *testing.T) {
 
 func restoreCoreDNS(system *rig) {
 	patch, err := json.Marshal(map[string]json.RawMessage{"data": json.RawMessage(system.get("configmap/coredns", "{.data}"))})
-	system.check(err)
-	system.t.Cleanup(func() { system.kubectl("patch", "configmap/coredns", "--patch", string(patch)) })
+	system.Must(err)
+	system.Cleanup(func() { system.kubectl("patch", "configmap/coredns", "--patch", string(patch)) })
 }
 
 // startMachine starts a pod that stands in for a virtual machine, and returns its address. The controller does not know it.
@@ -88,7 +88,7 @@ func startMachine(r *rig, name string) string {
 
 // startOnMachine copies files to a machine, and starts a command there.
 func startOnMachine(r *rig, name, files, command string) {
-	r.write("command", command)
+	r.Write("command", command)
 	r.sh(fmt.Sprintf("tar -c %s command | kubectl -n %s exec -i %s -- sh -ec 'cd /tmp; tar -x; mv command start'", files, r.namespace, name))
 }
 
@@ -101,7 +101,7 @@ cp "$SUPERCLUSTER_CA" dc2.crt`)
 		return home.tryScript(federate)
 	}))
 	peer.awaitCLI("", "-n", "shop", "service", "register", "web", "--id", "web-1", "--address", startMachine(machines, "dc2"), "--port", "8080", "--sidecar-port", "21000")
-	peer.write("web.token", peer.cli("-n", "shop", "token", "create", "web-1", "--service", "web"))
+	peer.Write("web.token", peer.cli("-n", "shop", "token", "create", "web-1", "--service", "web"))
 	startOnMachine(machines, "dc2", "dc2.crt web.token",
 		"supercluster proxy run web-1 --service web --instance web-1 --server sc.mesh-dc2.svc:8502 --ca dc2.crt --token-file web.token")
 }

@@ -143,7 +143,7 @@ func sharedTLSPort(m *mesh) {
 	m.cli("intention", "deny", "*", "argo")
 	m.fails("outsider", greeting("argo 443", "argo"), "")
 	if got := m.cli("service", "get", "argo"); !strings.Contains(got, "tcp") {
-		m.t.Errorf("the service is not TCP:\n%s", got)
+		m.Errorf("the service is not TCP:\n%s", got)
 	}
 }
 

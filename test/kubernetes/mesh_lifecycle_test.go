@@ -88,7 +88,7 @@ func replacedPod(m *mesh) {
 	defer m.kubectl("delete", "pod", l.pod, "--now", "--wait=false")
 	m.kubectl("delete", "pod/shard")
 	m.run(w)
-	m.eventually(func() error {
+	m.Eventually(func() error {
 		before := l.awaitRequests(1)
 		if after := l.awaitRequests(before.Sent + 10); after.Failed > before.Failed {
 			return fmt.Errorf("requests still fail: %+v", after)

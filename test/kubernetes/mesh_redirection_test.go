@@ -14,7 +14,7 @@ func headlessService(m *mesh) {
 		for _, caller := range []string{"client", "etcd-0"} {
 			m.succeeds(caller, call, member)
 			if got := m.must(m.tryExec(caller, "for i in $(seq 10); do "+call+"; done")); strings.Count(got, member) != 10 {
-				m.t.Errorf("%s called %s ten times, and reached %q", caller, member, got)
+				m.Errorf("%s called %s ten times, and reached %q", caller, member, got)
 			}
 		}
 		m.fails("outsider", call, "error getting response")

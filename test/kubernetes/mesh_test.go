@@ -121,12 +121,12 @@ func rollingRestarts(m *mesh) {
 	restart := func(r *rig, object, selector string) {
 		old := strings.Fields(r.kubectl("get", "pods", "-l", selector, "-o", "jsonpath={.items[*].metadata.uid}"))
 		if len(old) < 2 {
-			m.t.Fatalf("%s has %d pods", object, len(old))
+			m.Fatalf("%s has %d pods", object, len(old))
 		}
 		r.kubectl("rollout", "restart", object)
 		r.ready(object)
 		r.awaitGone(old)
-		m.t.Log("restarted", object)
+		m.Log("restarted", object)
 		for _, l := range loads {
 			l.verify()
 		}

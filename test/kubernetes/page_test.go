@@ -15,9 +15,9 @@ type page struct {
 
 // page reads a page. Each pair of replacements is a text in the page and its substitute, such as the name of an image.
 func (r *rig) page(path string, replacements ...string) *page {
-	r.t.Helper()
+	r.Helper()
 	text, err := os.ReadFile(filepath.Join(root, path))
-	r.check(err)
+	r.Must(err)
 	p := &page{rig: r, path: path, blocks: map[string][]string{}}
 	var heading, indent, language, block string
 	open := false
@@ -42,10 +42,10 @@ func (r *rig) page(path string, replacements ...string) *page {
 
 // next takes the next block under a heading, for rig.sh or release.script.
 func (p *page) next(heading string) string {
-	p.rig.t.Helper()
+	p.rig.Helper()
 	blocks := p.blocks[heading]
 	if len(blocks) == 0 {
-		p.rig.t.Fatalf("%s has no further commands under %q", p.path, heading)
+		p.rig.Fatalf("%s has no further commands under %q", p.path, heading)
 	}
 	p.blocks[heading] = blocks[1:]
 	return blocks[0]
@@ -53,10 +53,10 @@ func (p *page) next(heading string) string {
 
 // done fails the test if it has not taken every block.
 func (p *page) done() {
-	p.rig.t.Helper()
+	p.rig.Helper()
 	for heading, blocks := range p.blocks {
 		if len(blocks) > 0 {
-			p.rig.t.Errorf("%s: no test runs these commands under %q:\n%s", p.path, heading, blocks[0])
+			p.rig.Errorf("%s: no test runs these commands under %q:\n%s", p.path, heading, blocks[0])
 		}
 	}
 }

@@ -26,7 +26,7 @@ type release struct {
 
 // install installs the chart with further arguments for helm, and waits for the servers.
 func (r *rig) install(name string, args ...string) *release {
-	r.t.Helper()
+	r.Helper()
 	r.must(r.tryInstall(name, "deploy/helm", args...))
 	s := &release{rig: r, name: name}
 	s.awaitServers()
@@ -47,15 +47,15 @@ func (s *release) tryUpgrade(args ...string) (string, error) {
 }
 
 func (s *release) upgrade(args ...string) {
-	s.t.Helper()
+	s.Helper()
 	s.must(s.tryUpgrade(args...))
 	s.awaitServers()
 }
 
 // awaitServers waits until every server is updated and ready.
 func (s *release) awaitServers() {
-	s.t.Helper()
-	s.eventually(func() error {
+	s.Helper()
+	s.Eventually(func() error {
 		got := strings.Split(s.get("statefulset/"+s.name, "{.metadata.generation},{.status.observedGeneration},"+
 			"{.spec.replicas},{.status.replicas},{.status.updatedReplicas},{.status.readyReplicas}"), ",")
 		if got[0] != got[1] || slices.Min(got[2:]) != slices.Max(got[2:]) {
@@ -67,18 +67,18 @@ func (s *release) awaitServers() {
 
 // login makes the CLI use the client certificate in a Secret.
 func (s *release) login(secret string) {
-	s.t.Helper()
+	s.Helper()
 	var data map[string][]byte
-	s.check(json.Unmarshal([]byte(s.get("secret/"+secret, "{.data}")), &data))
+	s.Must(json.Unmarshal([]byte(s.get("secret/"+secret, "{.data}")), &data))
 	s.credentials = nil
 	for name, key := range map[string]string{"CA": "ca.crt", "CERT": "tls.crt", "KEY": "tls.key"} {
-		s.credentials = append(s.credentials, "SUPERCLUSTER_"+name+"="+s.write(s.namespace+"-"+secret+"-"+key, string(data[key])))
+		s.credentials = append(s.credentials, "SUPERCLUSTER_"+name+"="+s.Write(s.namespace+"-"+secret+"-"+key, string(data[key])))
 	}
 }
 
 // connect calls use with a rig whose CLI reaches a server, such as service/sc or pod/sc-0.
 func (s *release) connect(target string, use func(*rig) (string, error)) (string, error) {
-	s.t.Helper()
+	s.Helper()
 	if s.credentials == nil {
 		s.login(s.name + "-admin")
 	}
@@ -88,7 +88,7 @@ func (s *release) connect(target string, use func(*rig) (string, error)) (string
 	}
 	defer stop()
 	connected := s.in(s.namespace)
-	connected.env = slices.Concat(s.env, s.credentials, []string{"SUPERCLUSTER_SERVER=" + address})
+	connected.Env = slices.Concat(s.Env, s.credentials, []string{"SUPERCLUSTER_SERVER=" + address})
 	return use(connected)
 }
 
@@ -98,22 +98,22 @@ func (s *release) tryScript(script string) (string, error) {
 }
 
 func (s *release) script(script string) string {
-	s.t.Helper()
+	s.Helper()
 	return s.must(s.tryScript(script))
 }
 
 func (s *release) tryCLI(args ...string) (string, error) {
-	return s.connect("service/"+s.name, func(r *rig) (string, error) { return r.try("", append([]string{"supercluster"}, args...)...) })
+	return s.connect("service/"+s.name, func(r *rig) (string, error) { return r.Exec("", append([]string{"supercluster"}, args...)...) })
 }
 
 func (s *release) cli(args ...string) string {
-	s.t.Helper()
+	s.Helper()
 	return s.must(s.tryCLI(args...))
 }
 
 // awaitCLI is awaitOutput for the CLI.
 func (s *release) awaitCLI(want string, args ...string) {
-	s.t.Helper()
+	s.Helper()
 	s.awaitOutput(want, func() (string, error) { return s.tryCLI(args...) })
 }
 
@@ -122,12 +122,12 @@ var loopbackAddress = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 // forward makes a port of one pod available at a loopback address, until stop is called.
 func (r *rig) forward(target string, port int) (address string, stop func(), err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
-	cmd := r.command(ctx, "kubectl", "-n", r.namespace, "port-forward", "--address=127.0.0.1", target, fmt.Sprint(":", port))
+	cmd := r.Command(ctx, "kubectl", "-n", r.namespace, "port-forward", "--address=127.0.0.1", target, fmt.Sprint(":", port))
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	stdout, err := cmd.StdoutPipe()
-	r.check(err)
-	r.check(cmd.Start())
+	r.Must(err)
+	r.Must(cmd.Start())
 	line, _ := bufio.NewReader(stdout).ReadString('\n') // a failure leaves no address
 	go func() { _, _ = io.Copy(io.Discard, stdout) }()
 	stop = func() {

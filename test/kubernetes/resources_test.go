@@ -52,7 +52,7 @@ func TestCustomResources(t *testing.T) {
 	}
 	invalid := customResource("AccessPolicy", "internal", fmt.Sprintf(policy, "allow: [{clients: ['1:2:3']}]"))
 	tryInvalid := func(mode string) (string, error) {
-		_, err := shop.try(invalid, "kubectl", "-n", "shop", "apply", "--dry-run="+mode, "-f", "-")
+		_, err := shop.Exec(invalid, "kubectl", "-n", "shop", "apply", "--dry-run="+mode, "-f", "-")
 		return fmt.Sprint(err), nil
 	}
 	for _, mode := range []string{"server", "none"} {
@@ -99,7 +99,7 @@ kubectl -n shop create secret tls shop-tls --cert tls.crt --key tls.key`)
 	shop.kubectl("delete", "intention/stuck", "--wait=false")
 	shop.kubectl("patch", "intention/stuck", "--type=merge", "-p", `{"metadata": {"finalizers": null}}`)
 	shop.kubectl("wait", "--for=delete", "intention/stuck")
-	region.eventually(func() error {
+	region.Eventually(func() error {
 		if out, err := region.tryCLI("-n", "shop", "get", "intention"); err != nil || strings.Contains(out, "web-orders") {
 			return fmt.Errorf("intentions: %s (%w)", out, err)
 		}

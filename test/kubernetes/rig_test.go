@@ -2,20 +2,18 @@ package kubernetes
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
+	"supercluster/test/shell"
 	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testacme"
 	"supercluster/test/testutil/wait"
 )
@@ -40,11 +38,9 @@ var (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, testacme.Leak()) }
 
-// rig is an operator's workstation. Its commands run in dir, where `deploy` links to that of the repository.
+// rig is an operator's workstation. In its directory, `deploy` links to that of the repository.
 type rig struct {
-	t         *testing.T
-	dir       string
-	env       []string
+	shell.Shell
 	namespace string // the default for kubectl and helm
 }
 
@@ -54,17 +50,14 @@ func newRig(t *testing.T, namespace string) *rig {
 	if kubeconfig == "" {
 		t.Skip("SKIP: it requires a cluster: run `make test-kubernetes`")
 	}
-	r := &rig{t: t, dir: t.TempDir(), namespace: "default"}
-	for name, target := range map[string]string{"deploy": root + "/deploy", "supercluster": need.Server(t)} {
-		target, err := filepath.Abs(target)
-		r.check(err)
-		r.check(os.Symlink(target, filepath.Join(r.dir, name)))
-	}
+	r := &rig{Shell: shell.New(t, procs.GroupFor(t), patience), namespace: "default"}
 	// The user's own settings must not select another cluster or region.
-	r.env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+	r.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "HELM_") || strings.HasPrefix(v, "SUPERCLUSTER_") || strings.HasPrefix(v, "XDG_")
 	})
-	r.env = append(r.env, "KUBECONFIG="+kubeconfig, "HOME="+r.dir, "PATH="+r.dir+":"+os.Getenv("PATH"))
+	r.Env = append(r.Env, "KUBECONFIG="+kubeconfig, "HOME="+r.Group.Dir)
+	r.Install(need.Server(t))
+	r.Link("deploy", root+"/deploy")
 	if namespace == "" {
 		return r
 	}
@@ -73,17 +66,19 @@ func newRig(t *testing.T, namespace string) *rig {
 
 // with returns the rig for a subtest.
 func (r *rig) with(t *testing.T) *rig {
-	return &rig{t: t, dir: r.dir, env: r.env, namespace: r.namespace}
+	own := *r
+	own.T = t
+	return &own
 }
 
 // in returns the rig with another default namespace.
 func (r *rig) in(namespace string) *rig {
-	return &rig{t: r.t, dir: r.dir, env: r.env, namespace: namespace}
+	return &rig{Shell: r.Shell, namespace: namespace}
 }
 
 // newNamespace creates a namespace with labels of the form key=value.
 func (r *rig) newNamespace(name string, labels ...string) *rig {
-	r.t.Helper()
+	r.Helper()
 	n := r.own(name)
 	n.kubectl("create", "namespace", name)
 	if len(labels) > 0 {
@@ -95,9 +90,9 @@ func (r *rig) newNamespace(name string, labels ...string) *rig {
 
 // own arranges the removal of a namespace that the test is about to create. It fails if the namespace is in use.
 func (r *rig) own(name string) *rig {
-	r.t.Helper()
+	r.Helper()
 	n := r.in(name)
-	n.eventually(func() error {
+	n.Eventually(func() error {
 		switch n.kubectl("get", "namespace", name, "--ignore-not-found", "-o", "jsonpath={.status.phase}") {
 		case "":
 			return nil
@@ -106,12 +101,12 @@ func (r *rig) own(name string) *rig {
 		}
 		return fmt.Errorf("the namespace %s is still terminating", name)
 	})
-	r.t.Cleanup(n.remove)
+	r.Cleanup(n.remove)
 	return n
 }
 
 func (r *rig) remove() {
-	if r.t.Failed() {
+	if r.Failed() {
 		r.diagnose()
 		if os.Getenv("SUPERCLUSTER_TEST_KEEP") != "" {
 			return
@@ -122,7 +117,7 @@ kubectl delete validatingwebhookconfiguration "$release-controller.%[1]s" --igno
 kubectl -n %[1]s wait --for=delete pods -l app.kubernetes.io/name=supercluster --timeout=40s || true
 kubectl delete namespace %[1]s --ignore-not-found --wait=false
 kubectl -n %[1]s delete pods --all --now --wait=false --ignore-not-found`, r.namespace)); err != nil {
-		r.t.Error(err)
+		r.Error(err)
 	}
 }
 
@@ -134,106 +129,62 @@ kubectl -n %[1]s events --types Warning | tail -n 25
 for pod in $(kubectl -n %[1]s get pods -o name); do
 	kubectl -n %[1]s logs "$pod" --all-containers --prefix --ignore-errors --tail 12 | cut -c -500
 done`, r.namespace)) // errors are part of the output
-	r.t.Logf("namespace %s:\n%s", r.namespace, out)
-}
-
-func (r *rig) check(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	r.Logf("namespace %s:\n%s", r.namespace, out)
 }
 
 func (r *rig) must(out string, err error) string {
-	r.t.Helper()
-	r.check(err)
+	r.Helper()
+	r.Must(err)
 	return out
-}
-
-// write creates a file in the working directory, and returns its path.
-func (r *rig) write(name, text string) string {
-	r.t.Helper()
-	path := filepath.Join(r.dir, name)
-	r.check(os.WriteFile(path, []byte(text), 0o600))
-	return path
-}
-
-// command returns a command that is killed with its children when ctx ends.
-func (r *rig) command(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "env", args...) // env searches the rig's PATH, and accepts NAME=VALUE
-	cmd.Dir, cmd.Env = r.dir, r.env
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	return cmd
-}
-
-// try runs a program and returns its trimmed standard output. An error includes all of its output.
-func (r *rig) try(stdin string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
-	defer cancel()
-	var stdout, stderr strings.Builder
-	cmd := r.command(ctx, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &stdout, &stderr
-	err := cmd.Run()
-	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s%s", strings.Join(args, " "), err, &stdout, &stderr)
-	}
-	return strings.TrimSpace(stdout.String()), err
 }
 
 // trySh runs a script, which stops at its first failure. Background jobs end with it. It has no default namespace.
 func (r *rig) trySh(script string) (string, error) {
-	return r.try("", "bash", "-euo", "pipefail", "-c", endJobs+script)
+	return r.Exec("", "bash", "-euo", "pipefail", "-c", endJobs+script)
 }
 
 func (r *rig) sh(script string) string {
-	r.t.Helper()
+	r.Helper()
 	return r.must(r.trySh(script))
 }
 
 func (r *rig) tryKubectl(args ...string) (string, error) {
-	return r.try("", append([]string{"kubectl", "-n", r.namespace}, args...)...)
+	return r.Exec("", append([]string{"kubectl", "-n", r.namespace}, args...)...)
 }
 
 func (r *rig) kubectl(args ...string) string {
-	r.t.Helper()
+	r.Helper()
 	return r.must(r.tryKubectl(args...))
 }
 
 func (r *rig) tryHelm(args ...string) (string, error) {
-	return r.try("", append([]string{"helm", "-n", r.namespace}, args...)...)
+	return r.Exec("", append([]string{"helm", "-n", r.namespace}, args...)...)
 }
 
 func (r *rig) helm(args ...string) string {
-	r.t.Helper()
+	r.Helper()
 	return r.must(r.tryHelm(args...))
 }
 
 func (r *rig) tryApply(manifests string) (string, error) {
-	return r.try(manifests, "kubectl", "-n", r.namespace, "apply", "--server-side", "--force-conflicts", "-f", "-")
+	return r.Exec(manifests, "kubectl", "-n", r.namespace, "apply", "--server-side", "--force-conflicts", "-f", "-")
 }
 
 func (r *rig) apply(manifests string) {
-	r.t.Helper()
+	r.Helper()
 	r.must(r.tryApply(manifests))
 }
 
 // get returns fields of an object, as in get("pod/web", "{.status.podIP}").
 func (r *rig) get(object, jsonPath string) string {
-	r.t.Helper()
+	r.Helper()
 	return r.kubectl("get", object, "-o", "jsonpath="+jsonPath)
-}
-
-// eventually repeats check until it returns nil or the result of wait.Stop.
-func (r *rig) eventually(check func() error) {
-	r.t.Helper()
-	r.check(wait.Poll(context.Background(), patience, time.Second, check))
 }
 
 // awaitOutput repeats run until it succeeds with output that contains want.
 func (r *rig) awaitOutput(want string, run func() (string, error)) {
-	r.t.Helper()
-	r.eventually(func() error {
+	r.Helper()
+	r.Eventually(func() error {
 		out, err := run()
 		if err == nil && !strings.Contains(out, want) {
 			return fmt.Errorf("the output does not contain %q:\n%s", want, out)
@@ -244,13 +195,13 @@ func (r *rig) awaitOutput(want string, run func() (string, error)) {
 
 // await is awaitOutput for kubectl.
 func (r *rig) await(want string, args ...string) {
-	r.t.Helper()
+	r.Helper()
 	r.awaitOutput(want, func() (string, error) { return r.tryKubectl(args...) })
 }
 
 // ready waits for pods, Jobs and rollouts, named as in pod/a, job/b or deployment/c.
 func (r *rig) ready(objects ...string) {
-	r.t.Helper()
+	r.Helper()
 	timeout := "--timeout=" + patience.String()
 	for _, object := range objects {
 		switch kind, _, _ := strings.Cut(object, "/"); kind {

@@ -100,7 +100,7 @@ func (s servers) upgradeLastRelease() {
 	s.sh(s.guide.next("Run commands in a pod"))
 	// Other checks of doctor depend on the machine.
 	if out, err := s.tryKubectl("exec", "sc-0", "--", "supercluster", "doctor", "--config", "/etc/supercluster/server.yaml"); !strings.Contains(out, "✓ configuration") {
-		s.t.Errorf("doctor: %s: %v", out, err)
+		s.Errorf("doctor: %s: %v", out, err)
 	}
 }
 
@@ -131,7 +131,7 @@ func (s servers) refuseBadValues() {
 	}
 	s.must(s.tryUpgrade("--dry-run=server", "--set", "storage.size=20480Mi"))
 	if after := s.get("statefulset/sc", "{.metadata.generation}"); after != before {
-		s.t.Errorf("the StatefulSet changed from generation %s to %s", before, after)
+		s.Errorf("the StatefulSet changed from generation %s to %s", before, after)
 	}
 }
 
@@ -176,7 +176,7 @@ func (s servers) scale() {
 	s.upgrade("--set", "replicas=3")
 	s.awaitMembers(threeVoters + " sc-replica-0(replica)")
 	if s.get("pod/sc-2", "{.metadata.uid}") != first {
-		s.t.Error("scaling restarted sc-2")
+		s.Error("scaling restarted sc-2")
 	}
 }
 
@@ -194,7 +194,7 @@ func (s servers) replaceVolumes() {
 func (s servers) recoverMajority() {
 	rebuild := s.guide.next("Recover from a lost majority")
 	if _, err := s.trySh(rebuild); err == nil || !strings.Contains(err.Error(), "has a leader") {
-		s.t.Fatalf("recovery of a healthy region: %v", err)
+		s.Fatalf("recovery of a healthy region: %v", err)
 	}
 	s.loseVolumes("data-sc-0", "data-sc-1")
 	s.kubectl("scale", "statefulset/sc", "--replicas=2")
@@ -206,7 +206,7 @@ func (s servers) recoverMajority() {
 }
 
 func (s servers) reinstall() {
-	s.write("kept.yaml", s.helm("get", "values", "sc", "-o", "yaml"))
+	s.Write("kept.yaml", s.helm("get", "values", "sc", "-o", "yaml"))
 	s.helm("uninstall", "sc", "--wait")
 	s.kubectl("delete", "pvc", "data-sc-0")
 	s.helm("install", "sc", "deploy/helm", "-f", "kept.yaml", "--set", "readReplicas.replicas=0")
@@ -221,7 +221,7 @@ func (s servers) restore() {
 {apiVersion: v1, kind: Pod, metadata: {name: copy}, spec: {volumes: [{name: to, persistentVolumeClaim: {claimName: backups}}],
   containers: [{name: copy, image: "` + busyboxImage + `", command: [sleep, 1d], volumeMounts: [{name: to, mountPath: /to}]}]}}`)
 	s.ready("pod/copy")
-	s.eventually(func() error {
+	s.Eventually(func() error {
 		_, err := s.trySh(`kubectl -n volumes exec sc-0 -- supercluster backup create --out - > dc1.scbackup
 kubectl -n volumes cp dc1.scbackup copy:/to/dc1.scbackup`)
 		return err
@@ -240,38 +240,38 @@ kubectl -n volumes cp dc1.scbackup copy:/to/dc1.scbackup`)
 	s.awaitRefusal("sc-0", "sc-1", "sc-2")
 	s.helm("upgrade", "sc", "deploy/helm", "--reset-then-reuse-values", "--set", "restore=null")
 	if spec := s.get("statefulset/sc", "{.spec}"); strings.Contains(spec, "/restore") {
-		s.t.Errorf("the backup is still mounted: %s", spec)
+		s.Errorf("the backup is still mounted: %s", spec)
 	}
 }
 
 // inPod runs the CLI in the first pod.
 func (s servers) inPod(args ...string) {
-	s.t.Helper()
+	s.Helper()
 	s.await("", append([]string{"exec", "sc-0", "--", "supercluster"}, args...)...)
 }
 
 func (s servers) reads(pod, want string) {
-	s.t.Helper()
+	s.Helper()
 	s.await(want, "exec", pod, "--", "supercluster", "config", "get", "canary")
 }
 
 func (s servers) refuses(values, want string) {
-	s.t.Helper()
+	s.Helper()
 	if _, err := s.tryUpgrade("--set", values); err == nil || !strings.Contains(strings.Replace(err.Error(), values, "", 1), want) {
-		s.t.Fatalf("%s: got %v, want %q", values, err, want)
+		s.Fatalf("%s: got %v, want %q", values, err, want)
 	}
 }
 
 // breakPod keeps a server down until its pod is deleted.
 func (s servers) breakPod(pod string) {
-	s.t.Helper()
+	s.Helper()
 	s.kubectl("set", "image", "pod/"+pod, "server=INVALID")
 	s.await("InvalidImageName", "get", "pod/"+pod, "-o", "jsonpath={.status.containerStatuses}")
 }
 
 // loseVolumes stops all voters, and deletes some claims.
 func (s servers) loseVolumes(claims ...string) {
-	s.t.Helper()
+	s.Helper()
 	s.kubectl("scale", "statefulset/sc", "--replicas=0")
 	s.kubectl("wait", "--for=delete", "pod/sc-0", "pod/sc-1", "pod/sc-2", "--timeout="+patience.String())
 	s.kubectl(append([]string{"delete", "pvc"}, claims...)...)
@@ -279,12 +279,12 @@ func (s servers) loseVolumes(claims ...string) {
 
 // awaitRefusal waits until pods have decided not to start their servers.
 func (s servers) awaitRefusal(pods ...string) {
-	s.t.Helper()
+	s.Helper()
 	for _, pod := range pods {
 		s.await(noLeader, "logs", pod)
 	}
 	if ready := s.get("statefulset/sc", "{.status.readyReplicas}"); ready != "" {
-		s.t.Fatalf("%s servers are ready", ready)
+		s.Fatalf("%s servers are ready", ready)
 	}
 }
 
@@ -292,9 +292,9 @@ var memberRow = regexp.MustCompile(`(?m)^(sc-\S+) .*?\b(leader|follower|replica|
 
 // awaitMembers waits for the pods, and for a list of members in which all but the voters have their role in parentheses.
 func (s servers) awaitMembers(want string) {
-	s.t.Helper()
+	s.Helper()
 	s.awaitServers()
-	s.eventually(func() error {
+	s.Eventually(func() error {
 		out, err := s.tryKubectl("exec", "sc-0", "--", "supercluster", "members")
 		var got []string
 		for _, row := range memberRow.FindAllStringSubmatch(out, -1) {

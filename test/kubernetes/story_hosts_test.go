@@ -40,8 +40,8 @@ tar -ch "${files[@]}" | ssh "${target%:*}" "d=\$(mktemp -d) && tar -x -C \$d && 
 
 // startMachines starts the hosts and the backends of the tutorial, and publishes their names.
 func (s *story) startMachines() {
-	s.check(os.Chmod(s.write("ssh", ssh), 0o700))
-	s.check(os.Chmod(s.write("scp", scp), 0o700))
+	s.Must(os.Chmod(s.Write("ssh", ssh), 0o700))
+	s.Must(os.Chmod(s.Write("scp", scp), 0o700))
 	s.apply(object("v1", "Service", "eu", "spec: {type: ExternalName, externalName: sc-gateway-imported.mesh.svc.cluster.local}"))
 	for _, region := range storyRegions {
 		s.start(workload{
@@ -67,15 +67,15 @@ func (s *story) startHosts(names ...string) {
 	for _, name := range names {
 		s.ready("pod/" + name)
 		s.succeeds(name, "systemctl is-active basic.target", "active")
-		s.t.Cleanup(func() {
-			if s.t.Failed() {
+		s.Cleanup(func() {
+			if s.Failed() {
 				out, _ := s.tryExec(name, "journalctl -n 40 | cut -c -400") // for diagnosis only
-				s.t.Logf("host %s:\n%s", name, out)
+				s.Logf("host %s:\n%s", name, out)
 			}
 		})
 		address := s.address(name)
-		s.eventually(func() error {
-			got, err := net.DefaultResolver.LookupHost(s.t.Context(), name+hostsDomain)
+		s.Eventually(func() error {
+			got, err := net.DefaultResolver.LookupHost(s.Context(), name+hostsDomain)
 			if err == nil && !slices.Equal(got, []string{address}) {
 				return fmt.Errorf("%s resolves to %s instead of %s", name, got, address)
 			}

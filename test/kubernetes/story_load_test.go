@@ -93,14 +93,14 @@ func (s *story) startProbes() {
 	token := s.sh("cat ci.token")
 	for _, region := range storyRegions {
 		visitor := s.httpClient(&tls.Config{RootCAs: s.ca.Roots, ServerName: "shop.example"})
-		s.requests[region] = startProbe(s.t, "requests/"+region, 50*time.Millisecond, func(string) error {
+		s.requests[region] = startProbe(s.T, "requests/"+region, 50*time.Millisecond, func(string) error {
 			return send(visitor, http.MethodGet, "https://"+region+hostsDomain, "", "hello from ", func(r *http.Request) { r.Host = "shop.example" })
 		})
 		pipeline, server := s.httpClient(&tls.Config{RootCAs: servers}), region+hostsDomain
 		if region == "eu" {
 			server = "sc.mesh.svc.cluster.local"
 		}
-		s.writes[region] = startProbe(s.t, "writes/"+region, 200*time.Millisecond, func(id string) error {
+		s.writes[region] = startProbe(s.T, "writes/"+region, 200*time.Millisecond, func(id string) error {
 			body := fmt.Sprintf(`{"config": {"value": %q}}`, base64.StdEncoding.EncodeToString([]byte(id)))
 			return send(pipeline, http.MethodPut, "https://"+server+":8500/api/v1/config/"+id+"?tenant=shop", body, id,
 				func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token) })
@@ -111,7 +111,7 @@ func (s *story) startProbes() {
 
 func (s *story) httpClient(config *tls.Config) *http.Client {
 	client := &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{TLSClientConfig: config}}
-	s.t.Cleanup(client.CloseIdleConnections)
+	s.Cleanup(client.CloseIdleConnections)
 	return client
 }
 
@@ -135,9 +135,9 @@ func send(client *http.Client, method, url, body, want string, prepare func(*htt
 
 // awaitProbes waits until further requests and writes have succeeded in each of the regions.
 func (s *story) awaitProbes(regions ...string) {
-	s.t.Helper()
+	s.Helper()
 	since := time.Now()
-	s.eventually(func() error {
+	s.Eventually(func() error {
 		for _, region := range regions {
 			for _, p := range []*probe{s.requests[region], s.writes[region]} {
 				if n := len(p.succeededSince(since)); n < 25 {
@@ -160,12 +160,12 @@ func (p *probe) latest() string {
 
 // entries returns a region's own copy of what the probes have written.
 func (s *story) entries(region string) map[string]string {
-	s.t.Helper()
+	s.Helper()
 	var list []struct {
 		Name  string
 		Value []byte
 	}
-	s.check(json.Unmarshal([]byte(s.cli(region, "config", "ls", "writes/", "--values", "--level", "local", "-o", "json")), &list))
+	s.Must(json.Unmarshal([]byte(s.cli(region, "config", "ls", "writes/", "--values", "--level", "local", "-o", "json")), &list))
 	entries := map[string]string{}
 	for _, entry := range list {
 		entries[entry.Name] = string(entry.Value)

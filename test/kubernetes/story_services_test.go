@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/netip"
-	"path/filepath"
 	"sync/atomic"
 
 	"supercluster/test/testutil/need"
@@ -37,23 +36,23 @@ func startPublicCA(r *rig) *publicCA {
 			p.Out.URL.Scheme, p.Out.URL.Host = "http", gateways[int(turn.Add(1))%len(gateways)]+hostsDomain
 		},
 	})
-	r.t.Cleanup(validations.Close)
-	c.CA = testacme.Start(r.t, int(netip.MustParseAddrPort(validations.Listener.Addr().String()).Port()), false)
-	c.rootFile = r.write("public-ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Root.Raw})))
+	r.Cleanup(validations.Close)
+	c.CA = testacme.Start(r.T, int(netip.MustParseAddrPort(validations.Listener.Addr().String()).Port()), false)
+	c.rootFile = r.Write("public-ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Root.Raw})))
 
 	// The address from which this process reaches the pods. Connecting a UDP socket sends nothing.
-	route, err := new(net.Dialer).DialContext(r.t.Context(), "udp", r.address("us")+":9")
-	r.check(err)
+	route, err := new(net.Dialer).DialContext(r.Context(), "udp", r.address("us")+":9")
+	r.Must(err)
 	host := netip.MustParseAddrPort(route.LocalAddr().String()).Addr().String()
-	r.check(route.Close())
+	r.Must(route.Close())
 	c.directoryCA = r.sh("{ supercluster tls ca --out acme; supercluster tls issue api --host "+host+" --out acme; } >&2; cat acme/ca.pem") + "\n"
-	pair, err := tls.LoadX509KeyPair(filepath.Join(r.dir, "acme/api.pem"), filepath.Join(r.dir, "acme/api.key"))
-	r.check(err)
-	listener, err := new(net.ListenConfig).Listen(r.t.Context(), "tcp", host+":0")
-	r.check(err)
+	pair, err := tls.LoadX509KeyPair(r.Path("acme/api.pem"), r.Path("acme/api.key"))
+	r.Must(err)
+	listener, err := new(net.ListenConfig).Listen(r.Context(), "tcp", host+":0")
+	r.Must(err)
 	api := &httptest.Server{Listener: listener, Config: &http.Server{Handler: c.CA}, TLS: &tls.Config{Certificates: []tls.Certificate{pair}}}
 	api.StartTLS()
-	r.t.Cleanup(api.Close)
+	r.Cleanup(api.Close)
 	c.directory = api.URL + "/" + testacme.Directory
 	return c
 }
@@ -63,15 +62,15 @@ func (c *publicCA) resolveTo(regions ...string) { c.gateways.Store(&regions) }
 
 // startConsul runs the Consul of the old datacenter, with one backend and one key, and returns its address.
 func startConsul(r *rig, backend string) string {
-	program := need.Program(r.t, "tools/third-party.sh consul", "consul", root+"/.tools/bin/consul")
+	program := need.Program(r.T, "tools/third-party.sh consul", "consul", root+"/.tools/bin/consul")
 	ports, err := procs.FreePorts(3)
-	r.check(err)
+	r.Must(err)
 	ctx, cancel := context.WithCancel(context.Background())
-	cmd := r.command(ctx, program, "agent", "-dev", "-datacenter=us", "-node=web-1", "-hcl", fmt.Sprintf(`disable_update_check = true
+	cmd := r.Command(ctx, program, "agent", "-dev", "-datacenter=us", "-node=web-1", "-hcl", fmt.Sprintf(`disable_update_check = true
 ports {http = %d, serf_lan = %d, server = %d, serf_wan = -1, dns = -1, grpc = -1}
 service {name = "web", address = %[4]q, port = 8080, check {http = "http://%[4]s:8080/", interval = "1s"}}`, ports[0], ports[1], ports[2], backend))
-	r.check(cmd.Start())
-	r.t.Cleanup(func() {
+	r.Must(cmd.Start())
+	r.Cleanup(func() {
 		cancel()
 		_ = cmd.Wait() // it was killed
 	})

@@ -54,7 +54,7 @@ func TestStory(t *testing.T) {
 	s.verifyWrites(replicated, adopted)
 	for _, region := range storyRegions {
 		s.contains(s.cli(region, "get", "route", "shop-example"), "shop.example")
-		s.awaitOutput("✓ peers", func() (string, error) { return s.try("", "supercluster", "--context", region, "doctor") })
+		s.awaitOutput("✓ peers", func() (string, error) { return s.Exec("", "supercluster", "--context", region, "doctor") })
 	}
 }
 
@@ -65,14 +65,14 @@ func newStory(t *testing.T) *story {
 	}
 	s := &story{rig: newRig(t, hostsNamespace)}
 	s.own("mesh")
-	s.check(os.Symlink(deb, filepath.Join(s.dir, "supercluster.deb")))
+	s.Must(os.Symlink(deb, s.Path("supercluster.deb")))
 	text, err := os.ReadFile(filepath.Join(root, tutorialPage))
-	s.check(err)
-	s.write("nginx.conf", string(regexp.MustCompile("(?s)```nginx\n(.*?)```").FindSubmatch(text)[1]))
+	s.Must(err)
+	s.Write("nginx.conf", string(regexp.MustCompile("(?s)```nginx\n(.*?)```").FindSubmatch(text)[1]))
 
 	s.startMachines()
 	s.ca = startPublicCA(s.rig)
-	s.env = append(s.env, "CURL_CA_BUNDLE="+s.ca.rootFile)
+	s.Env = append(s.Env, "CURL_CA_BUNDLE="+s.ca.rootFile)
 	s.page = s.rig.page(tutorialPage,
 		exampleImage, image+","+smallValues,
 		// The cluster has no load balancers, and the workstation reaches its Services directly.
@@ -88,19 +88,19 @@ func newStory(t *testing.T) *story {
 
 // step runs the next block under a heading, once, and requires that its output has each of the texts.
 func (s *story) step(heading string, want ...string) {
-	s.t.Helper()
+	s.Helper()
 	start := time.Now()
-	out, err := s.try("", "timeout", fmt.Sprint(patience.Seconds()), "bash", "-euo", "pipefail", "-c", "exec 2>&1\n"+s.page.next(heading))
-	s.check(err)
-	s.t.Logf("%s, %s:\n%s", heading, time.Since(start).Round(time.Second), out)
+	out, err := s.Exec("", "timeout", fmt.Sprint(patience.Seconds()), "bash", "-euo", "pipefail", "-c", "exec 2>&1\n"+s.page.next(heading))
+	s.Must(err)
+	s.Logf("%s, %s:\n%s", heading, time.Since(start).Round(time.Second), out)
 	for _, text := range want {
 		s.contains(out, text)
 	}
 }
 
 func (s *story) cli(region string, args ...string) string {
-	s.t.Helper()
-	return s.must(s.try("", append([]string{"supercluster", "--context", region}, args...)...))
+	s.Helper()
+	return s.must(s.Exec("", append([]string{"supercluster", "--context", region}, args...)...))
 }
 
 func (s *story) setUp() {
@@ -144,7 +144,7 @@ func (s *story) loseAndTakeOver() (lost, adopted time.Time, replicated map[strin
 	for _, p := range s.writes {
 		acknowledged = append(acknowledged, p.succeededSince(time.Time{})...)
 	}
-	s.eventually(func() error { return hasAll(s.entries("ap"), acknowledged) })
+	s.Eventually(func() error { return hasAll(s.entries("ap"), acknowledged) })
 
 	lost = time.Now()
 	s.disconnect("us", "web-us")
@@ -178,10 +178,10 @@ func (s *story) verifyWrites(replicated map[string]string, adopted time.Time) {
 		want = append(want, p.succeededSince(adopted)...)
 	}
 	for _, region := range storyRegions {
-		s.eventually(func() error { return hasAll(s.entries(region), want) })
-		s.awaitOutput("", func() (string, error) { return s.try("", "supercluster", "--context", region, "federation", "verify") })
+		s.Eventually(func() error { return hasAll(s.entries(region), want) })
+		s.awaitOutput("", func() (string, error) { return s.Exec("", "supercluster", "--context", region, "federation", "verify") })
 	}
-	s.t.Logf("all regions have the %d replicated writes, and the %d that followed the takeover", len(replicated), len(want)-len(replicated))
+	s.Logf("all regions have the %d replicated writes, and the %d that followed the takeover", len(replicated), len(want)-len(replicated))
 }
 
 // hasAll expects that the value of each entry is its name.

@@ -70,11 +70,11 @@ func (w workload) pair(kind, fields string) string {
 
 // start creates pods, and deletes them at the end of a test that has passed.
 func (r *rig) start(pods ...workload) {
-	r.t.Helper()
+	r.Helper()
 	for _, w := range pods {
 		r.apply(w.pod())
-		r.t.Cleanup(func() {
-			if !r.t.Failed() {
+		r.Cleanup(func() {
+			if !r.Failed() {
 				r.kubectl("delete", "pod", w.name, "--now", "--wait=false", "--ignore-not-found")
 			}
 		})
@@ -83,7 +83,7 @@ func (r *rig) start(pods ...workload) {
 
 // run starts pods and waits until they are ready.
 func (r *rig) run(pods ...workload) {
-	r.t.Helper()
+	r.Helper()
 	r.start(pods...)
 	for _, w := range pods {
 		r.ready("pod/" + w.name)
@@ -98,13 +98,13 @@ func (r *rig) tryExec(pod, script string) (string, error) {
 
 // succeeds repeats a script in a pod until it succeeds and prints want.
 func (r *rig) succeeds(pod, script, want string) {
-	r.t.Helper()
+	r.Helper()
 	r.awaitOutput(want, func() (string, error) { return r.tryExec(pod, script) })
 }
 
 // fails repeats a command in a pod until it fails and prints want. A crash, a timeout, or a failure of kubectl or DNS does not count.
 func (r *rig) fails(pod, command, want string) {
-	r.t.Helper()
+	r.Helper()
 	r.awaitOutput(want, func() (string, error) {
 		out, err := r.tryExec(pod, "exec 2>&1; "+command+" && exit 1; [ $? -lt 124 ]")
 		if strings.Contains(out, "bad address") {
@@ -116,15 +116,15 @@ func (r *rig) fails(pod, command, want string) {
 
 // awaitEvent waits for an event of an object whose message contains want.
 func (r *rig) awaitEvent(name, reason, want string) {
-	r.t.Helper()
+	r.Helper()
 	r.await(want, "get", "events", "--field-selector", "involvedObject.name="+name+",reason="+reason, "-o", "jsonpath={.items[*].message}")
 }
 
 // contains fails the test unless text contains want.
 func (r *rig) contains(text, want string) {
-	r.t.Helper()
+	r.Helper()
 	if !strings.Contains(text, want) {
-		r.t.Fatalf("got %q, want it to contain %q", text, want)
+		r.Fatalf("got %q, want it to contain %q", text, want)
 	}
 }
 
@@ -154,29 +154,29 @@ func (m *mesh) tryInjection() (string, error) {
 }
 
 func (m *mesh) awaitInjector() {
-	m.t.Helper()
+	m.Helper()
 	m.awaitOutput("supercluster-proxy", m.tryInjection)
 }
 
 // put applies a document to the namespace in the registry, as soon as that exists.
 func (m *mesh) put(document string) {
-	m.t.Helper()
-	m.region.awaitCLI("", "-n", m.namespace, "apply", "-f", m.write("document.yaml", document))
+	m.Helper()
+	m.region.awaitCLI("", "-n", m.namespace, "apply", "-f", m.Write("document.yaml", document))
 }
 
 func (m *mesh) cli(args ...string) string {
-	m.t.Helper()
+	m.Helper()
 	return m.region.cli(append([]string{"-n", m.namespace}, args...)...)
 }
 
 func (m *mesh) test(name string, test func(*mesh)) {
-	m.t.Run(name, func(t *testing.T) { test(&mesh{rig: m.with(t), engines: m.engines, region: m.region.with(t)}) })
+	m.Run(name, func(t *testing.T) { test(&mesh{rig: m.with(t), engines: m.engines, region: m.region.with(t)}) })
 }
 
 // awaitGone waits until no pod has one of the UIDs.
 func (r *rig) awaitGone(uids []string) {
-	r.t.Helper()
-	r.eventually(func() error {
+	r.Helper()
+	r.Eventually(func() error {
 		existing := r.get("pods", "{.items[*].metadata.uid}")
 		for _, uid := range uids {
 			if strings.Contains(existing, uid) {

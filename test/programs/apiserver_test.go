@@ -79,12 +79,12 @@ func (k *apiServer) launch() {
 
 // newAPIServer prepares an API server with the flags for its storage. The token of its user `reader` is readerToken.
 func newAPIServer(s *session, cached bool, storage ...string) *apiServer {
-	address := freeAddresses(s.T, 1)[0]
+	address := s.FreeAddress()
 	k := &apiServer{session: s, url: "https://" + address, token: rand.Text(), cached: cached}
 	k.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: s.region.ca.Pool()}}}
 	s.Cleanup(k.client.CloseIdleConnections)
-	testca.Write(s.path("serving"), s.region.ca.Issue(testca.Names("127.0.0.1")))
-	s.check(os.WriteFile(s.path("tokens"), []byte(k.token+",admin,1,system:masters\n"+readerToken+",reader,2\n"), 0o600))
+	testca.Write(s.Path("serving"), s.region.ca.Issue(testca.Names("127.0.0.1")))
+	s.Must(os.WriteFile(s.Path("tokens"), []byte(k.token+",admin,1,system:masters\n"+readerToken+",reader,2\n"), 0o600))
 	args := []string{
 		"env", "GOGC=300", s.installed("servers/bin/kube-apiserver"),
 		fmt.Sprint("--watch-cache=", cached), "--etcd-compaction-interval=4s", "--event-ttl=" + eventTTL.String(),
@@ -155,7 +155,7 @@ func (k *apiServer) call(ctx context.Context, method, path string, body object) 
 func (k *apiServer) must(method, path string, body object) resource {
 	k.Helper()
 	r, err := k.call(k.ctx(), method, path, body)
-	k.check(err)
+	k.Must(err)
 	return r
 }
 
@@ -163,7 +163,7 @@ func (k *apiServer) must(method, path string, body object) resource {
 func (k *apiServer) mustFail(code int, method, path string, body object) {
 	k.Helper()
 	_, err := k.call(k.ctx(), method, path, body)
-	k.check(hasStatus(err, code))
+	k.Must(hasStatus(err, code))
 }
 
 // awaitStatus repeats a GET until it fails with a status.

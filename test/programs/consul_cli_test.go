@@ -47,7 +47,7 @@ func testConsulCLI(s *consulSession) {
 		s.setKey("watched", value)
 		if outage == 0 && s.region.killed.Load() != node {
 			c.expect(1, "timeout during lock acquisition", "lock", "-timeout=200ms", "job", "true")
-			s.writeFile("finish", "")
+			s.Write("finish", "")
 			s.awaitSuccess(holder)
 			c.expect(0, "^next\n$", "lock", "job", "echo next")
 		}
@@ -65,7 +65,7 @@ func (c consulCLI) testKeys() {
 	c.expect(1, "CAS failed", "kv", "put", "-cas", "-modify-index=1", "app/a", "2")
 	c.expect(0, `(?s)Flags +18446744073709551615\n.*Value +1\n`, "kv", "get", "-detailed", "app/a")
 	c.expect(0, "^app/a\napp/folder/\n$", "kv", "get", "-keys", "app/")
-	c.writeFile("export.json", c.expect(0, "app/a", "kv", "export", "app"))
+	c.Write("export.json", c.expect(0, "app/a", "kv", "export", "app"))
 	c.expect(0, "Success", "kv", "delete", "-recurse", "app")
 	c.expect(1, "No key exists", "kv", "get", "app/a")
 	c.expect(0, "Imported: app/a", "kv", "import", "@export.json")
@@ -79,7 +79,7 @@ func (c consulCLI) testCatalog() {
 	c.expect(0, `(?s)n1 +\S+ +alive +server.* dc1 .*n2 .*n3 `, "members")
 	c.expect(0, "^dc1\n$", "catalog", "datacenters")
 	c.expect(0, `(?s)n1 .*n2 .*n3 `, "catalog", "nodes", "-detailed")
-	c.writeFile("db.hcl", "service {\n name = \"db\"\n port = 5432\n check {\n ttl = \"1h\"\n }\n}\n")
+	c.Write("db.hcl", "service {\n name = \"db\"\n port = 5432\n check {\n ttl = \"1h\"\n }\n}\n")
 	c.expect(0, "Registered service: db", "services", "register", "db.hcl")
 	c.expect(0, "Registered service: My_App", "services", "register", "-name=My_App", "-address=app.example", "-port=80", "-tag=v1")
 	c.expect(0, `^My_App +v1\nconsul *\ndb *\n$`, "catalog", "services", "-tags")

@@ -77,8 +77,8 @@ spring.cloud.consul.config.watch.wait-time=1
 // testSpring runs an application that registers itself, sends heartbeats, and prints its configuration and its passing instances.
 func testSpring(s *consulSession) {
 	host, port, err := net.SplitHostPort(s.address)
-	s.check(err)
-	s.writeFile("application.properties", fmt.Sprintf(springProperties, host, port, s.token))
+	s.Must(err)
+	s.Write("application.properties", fmt.Sprintf(springProperties, host, port, s.token))
 	s.run(s.command("javac", "-proc:none", "-cp", s.installed("spring")+"/*", "-d", ".", script(s.session, "spring/Shop.java")))
 	s.setKey("config/shop/greeting", "hello")
 	shop := s.start("spring", append(java(s, "spring"), "shop.Shop")...)

@@ -25,10 +25,10 @@ func TestThirdParty_OpenTofuConsul(t *testing.T) {
 // testOpenTofu applies testdata/consul.tf, changes every resource after each outage, and destroys them.
 func testOpenTofu(s *consulSession) {
 	configuration, err := os.ReadFile("testdata/consul.tf")
-	s.check(err)
-	s.writeFile("main.tf", string(configuration))
+	s.Must(err)
+	s.Write("main.tf", string(configuration))
 	if s.tenant != defaultTenant {
-		s.writeFile("terraform.tfvars", fmt.Sprintf("partition = %q\n", s.tenant))
+		s.Write("terraform.tfvars", fmt.Sprintf("partition = %q\n", s.tenant))
 	}
 	issuer, release := testoidc.New("https://ci.example"), "v1"
 	tofu := func(args ...string) string {
@@ -49,14 +49,14 @@ func testOpenTofu(s *consulSession) {
 
 	jwt := issuer.Sign(testoidc.Claims{"ref": "main", "iat": time.Now().Unix()})
 	text, err := s.call(s.ctx(), http.MethodPost, "acl/login", fmt.Sprintf(`{"AuthMethod": "ci", "BearerToken": %q}`, jwt))
-	s.check(err)
+	s.Must(err)
 	var login struct{ SecretID string }
-	s.check(json.Unmarshal([]byte(text), &login))
+	s.Must(json.Unmarshal([]byte(text), &login))
 	tokens := []string{tofu("output", "-raw", "token"), login.SecretID}
 	read := func(key string, want int) {
 		s.Helper()
 		for _, token := range tokens {
-			s.check(s.expectStatus(s.ctx(), "GET https://"+s.address+"/v1/"+key, "", http.Header{"X-Consul-Token": {token}}, want))
+			s.Must(s.expectStatus(s.ctx(), "GET https://"+s.address+"/v1/"+key, "", http.Header{"X-Consul-Token": {token}}, want))
 		}
 	}
 	read("kv/app/release", http.StatusOK)
@@ -77,12 +77,13 @@ func testOpenTofu(s *consulSession) {
 	s.expectBody("acl/roles", "[]")
 	s.expectBody("acl/auth-methods", "[]")
 	s.expectBody("kv/?keys", "[]")
-	s.check(s.expectStatus(s.ctx(), "GET https://"+s.address+"/v1/acl/policy/name/app", "", http.Header{"X-Consul-Token": {s.token}}, http.StatusNotFound))
+	s.Must(s.expectStatus(s.ctx(), "GET https://"+s.address+"/v1/acl/policy/name/app", "", http.Header{"X-Consul-Token": {s.token}},
+		http.StatusNotFound))
 }
 
 func (s *consulSession) expectBody(path, want string) {
 	s.Helper()
 	text, err := s.call(s.ctx(), http.MethodGet, path, "")
-	s.check(err)
-	s.check(same(strings.TrimSpace(text), want))
+	s.Must(err)
+	s.Must(same(strings.TrimSpace(text), want))
 }

@@ -31,7 +31,7 @@ func testPatroniOnConsul(s *consulSession) {
 	testPatroniFailover(s.session, patroniStore{
 		section: "consul", scope: "service/shop/",
 		settings: object{
-			"url": "https://" + s.address, "cacert": s.path("ca.pem"), "token": strings.TrimSpace(token),
+			"url": "https://" + s.address, "cacert": s.Path("ca.pem"), "token": strings.TrimSpace(token),
 			"register_service": true, "service_check_interval": "1s",
 		},
 		published: func(primary, replica *patroni) {

@@ -112,7 +112,7 @@ func (s *consulSession) register(service, id string, backend *httptest.Server, t
 		"Name": service, "ID": id, "Address": address.Addr(), "Port": address.Port(), "Tags": tags, "Meta": object{"team": "blue"},
 		"Check": object{"HTTP": backend.URL, "Interval": "1s"},
 	})
-	s.check(err)
+	s.Must(err)
 	s.write(http.MethodPut, "agent/service/register", string(body))
 }
 
@@ -130,7 +130,7 @@ func (s *consulSession) setMaintenance(id string, enable bool) {
 func (s *consulSession) awaitOutput(p *procs.Process, text string) {
 	s.Helper()
 	s.eventually(fmt.Sprintf("%s to print %q", p.Name, text), func(context.Context) error {
-		return same(strings.Contains(s.output(p), text), true)
+		return same(strings.Contains(p.Output(), text), true)
 	}, p)
 }
 
@@ -139,7 +139,7 @@ func (s *consulSession) awaitSuccess(p *procs.Process) {
 	s.Helper()
 	select {
 	case <-p.Ended():
-		s.check(same(p.Cmd.ProcessState.ExitCode(), 0))
+		s.Must(same(p.Cmd.ProcessState.ExitCode(), 0))
 	case <-s.ctx().Done():
 		s.Fatalf("%s did not exit", p.Name)
 	}

@@ -17,12 +17,12 @@ all:{{ range service "web|any" }} {{ .ID }}={{ .Status }}{{ end }}
 
 func testConsulTemplate(s *consulSession) {
 	backend := startBackend(s.session, http.StatusOK)
-	s.writeFile("in.tmpl", consulTemplate)
+	s.Write("in.tmpl", consulTemplate)
 	template := s.start("consul-template", s.withEnvironment(s.address, s.installed("go/consul-template"), "-template=in.tmpl:out.txt")...)
 	await := func(lines ...string) {
 		s.Helper()
 		s.eventually("the rendered file", func(context.Context) error {
-			text, err := os.ReadFile(s.path("out.txt"))
+			text, err := os.ReadFile(s.Path("out.txt"))
 			if err != nil {
 				return err
 			}

@@ -27,7 +27,7 @@ func startConsulSource(s *session) source { return startConsul(s) }
 
 func startConsul(s *session) *consulSource {
 	ports, err := procs.FreePorts(4)
-	s.check(err)
+	s.Must(err)
 	c := &consulSource{session: s, address: fmt.Sprint("http://127.0.0.1:", ports[0]), dns: fmt.Sprint("127.0.0.1:", ports[3]), token: rand.Text()}
 	c.client = &http.Client{Transport: &http.Transport{}}
 	s.Cleanup(c.client.CloseIdleConnections)
@@ -37,8 +37,8 @@ func startConsul(s *session) *consulSource {
 		"ports": object{"http": ports[0], "server": ports[1], "serf_lan": ports[2], "serf_wan": -1, "dns": ports[3]},
 		"acl":   object{"enabled": true, "default_policy": "deny", "tokens": object{"master": c.token, "agent": c.token}},
 	})
-	s.check(err)
-	s.writeFile("consul.json", string(config))
+	s.Must(err)
+	s.Write("consul.json", string(config))
 	c.launch()
 	return c
 }
@@ -54,7 +54,7 @@ func (c *consulSource) launch() {
 	}, c.process)
 }
 
-func (c *consulSource) stop() { c.check(c.process.Kill()) }
+func (c *consulSource) stop() { c.Must(c.process.Kill()) }
 
 func (c *consulSource) url() string { return c.address }
 
@@ -82,7 +82,7 @@ func (c *consulSource) call(ctx context.Context, method, path string, body, into
 
 func (c *consulSource) write(path string, body object) {
 	c.Helper()
-	c.check(c.call(c.ctx(), http.MethodPut, path, body, nil))
+	c.Must(c.call(c.ctx(), http.MethodPut, path, body, nil))
 }
 
 func consulCheck(service, status string) object {
@@ -117,7 +117,7 @@ func serviceOperation(verb string, i int, service string) object {
 func (c *consulSource) transact(operations []object) {
 	c.Helper()
 	for batch := range slices.Chunk(operations, 64) {
-		c.check(c.call(c.ctx(), http.MethodPut, "txn", batch, nil))
+		c.Must(c.call(c.ctx(), http.MethodPut, "txn", batch, nil))
 	}
 }
 
@@ -146,7 +146,7 @@ func (c *consulSource) testFields(d *discovery) {
 	line := func(address, health string, weight int) string {
 		return fmt.Sprintf("%s:80 api@host %s zone=a weight=%d draining=false tags=[v2] ports=map[]", address, health, weight)
 	}
-	c.check(same(d.awaitText("api", line("10.2.0.1", "PASSING", 300))["10.2.0.1"].GetMetadata()["k"], "v"))
+	c.Must(same(d.awaitText("api", line("10.2.0.1", "PASSING", 300))["10.2.0.1"].GetMetadata()["k"], "v"))
 	d.awaitText("api-sidecar-proxy")
 	d.awaitText("consul")
 	register(object{"Check": object{"CheckID": "disk", "Name": "disk", "Status": "warning"}})
@@ -244,7 +244,7 @@ func (c *consulSource) testExpiry(d *discovery) {
 		"-hcl", "bootstrap = false", "-hcl", "acl { enabled = false }", "-hcl", `performance { rpc_hold_timeout = "100ms" }`)
 	d.awaitState("failing", "No cluster leader")
 	d.awaitHealth("web", 4, 0)
-	c.check(leaderless.Kill())
+	c.Must(leaderless.Kill())
 	c.launch()
 	d.delete()
 	testOwnConsulAPI(newDiscovery(c.session, "loop"))
@@ -280,8 +280,8 @@ func (c *consulSource) testCredentials(d *discovery) {
 	var policy struct{ ID string }
 	var token struct{ SecretID string }
 	const services, nodes = `service_prefix "" { policy = "read" }`, `node_prefix "" { policy = "read" }`
-	c.check(c.call(c.ctx(), http.MethodPut, "acl/policy", object{"Name": "discovery", "Rules": services + "\n" + nodes}, &policy))
-	c.check(c.call(c.ctx(), http.MethodPut, "acl/token", object{"Policies": []object{{"ID": policy.ID}}}, &token))
+	c.Must(c.call(c.ctx(), http.MethodPut, "acl/policy", object{"Name": "discovery", "Rules": services + "\n" + nodes}, &policy))
+	c.Must(c.call(c.ctx(), http.MethodPut, "acl/token", object{"Policies": []object{{"ID": policy.ID}}}, &token))
 	d.apply(c.spec(c.url()), object{"secret": "wrong", "guard": object{"max_percent": 100}})
 	d.awaitState("failing", "ACL not found")
 	d.setCredential(token.SecretID)

@@ -13,7 +13,7 @@ func testDNSDiscovery(s *session) {
 	const count = 90
 	c := startConsul(s)
 	var policy struct{ ID string }
-	c.check(c.call(c.ctx(), http.MethodPut, "acl/policy", object{
+	c.Must(c.call(c.ctx(), http.MethodPut, "acl/policy", object{
 		"Name": "dns", "Rules": `service_prefix "" { policy = "read" }` + "\n" + `node_prefix "" { policy = "read" }`,
 	}, &policy))
 	c.write("acl/token/00000000-0000-0000-0000-000000000002", object{"Policies": []object{{"ID": policy.ID}}}) // the anonymous token
@@ -24,11 +24,11 @@ func testDNSDiscovery(s *session) {
 	}}})
 	await := func(instances int) map[string]*pb.Instance {
 		d.Helper()
-		d.check(same(d.awaitHealth("plain", instances, 0)[addressOf(1)].GetPort(), 80))
+		d.Must(same(d.awaitHealth("plain", instances, 0)[addressOf(1)].GetPort(), 80))
 		return d.awaitHealth("web", instances, 0)
 	}
 	before := await(count)
-	d.check(same(before[addressOf(1)].GetPort(), 8080))
+	d.Must(same(before[addressOf(1)].GetPort(), 8080))
 
 	s.loseLeader()
 	c.setHealth("web", false)
@@ -37,7 +37,7 @@ func testDNSDiscovery(s *session) {
 
 	if !testing.Short() {
 		// Consul answers with a partial catalog while it replays its log, but loads a snapshot before it listens.
-		c.check(c.call(c.ctx(), http.MethodGet, "snapshot", nil, nil))
+		c.Must(c.call(c.ctx(), http.MethodGet, "snapshot", nil, nil))
 		c.stop()
 		d.awaitState("failing", "cannot resolve")
 		await(count - 1)

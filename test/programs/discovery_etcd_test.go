@@ -36,7 +36,7 @@ func startEtcd(s *session, name string, size int) *etcdServer {
 	}
 	var err error
 	e.client, err = clientv3.New(clientv3.Config{Endpoints: e.urls, Logger: zap.NewNop()})
-	s.check(err)
+	s.Must(err)
 	s.Cleanup(func() { _ = e.client.Close() })
 	e.launch()
 	return e
@@ -64,7 +64,7 @@ func (e *etcdServer) launch() {
 
 func (e *etcdServer) stop() {
 	for _, member := range e.members {
-		e.check(member.Kill())
+		e.Must(member.Kill())
 	}
 }
 
@@ -77,7 +77,7 @@ func (e *etcdServer) spec(address string) object {
 func (e *etcdServer) set(key, value string) int64 {
 	e.Helper()
 	res, err := e.client.Put(e.ctx(), key, value)
-	e.check(err)
+	e.Must(err)
 	return res.Header.Revision
 }
 
@@ -90,7 +90,7 @@ func (e *etcdServer) add(count int, services ...string) {
 	}
 	for batch := range slices.Chunk(puts, 100) {
 		_, err := e.client.Txn(e.ctx()).Then(batch...).Commit()
-		e.check(err)
+		e.Must(err)
 	}
 }
 
@@ -105,15 +105,15 @@ func (e *etcdServer) setZone(service, zone string) {
 
 func (e *etcdServer) remove(service string) {
 	_, err := e.client.Delete(e.ctx(), "/services/"+service+"/", clientv3.WithPrefix())
-	e.check(err)
+	e.Must(err)
 }
 
 func (e *etcdServer) testFields(d *discovery) {
 	lease, err := e.client.Grant(e.ctx(), 600)
-	e.check(err)
+	e.Must(err)
 	manager, err := endpoints.NewManager(e.client, "/services/api")
-	e.check(err)
-	e.check(manager.AddEndpoint(e.ctx(), "/services/api/grpc", endpoints.Endpoint{Addr: "10.2.0.1:9000"}, clientv3.WithLease(lease.ID)))
+	e.Must(err)
+	e.Must(manager.AddEndpoint(e.ctx(), "/services/api/grpc", endpoints.Endpoint{Addr: "10.2.0.1:9000"}, clientv3.WithLease(lease.ID)))
 	e.set("/services/api/url", "https://api.example.org/v1\n")
 	e.set("/services/api/json", `{"address": "10.2.0.2", "port": 81, "ports": {"admin": 82}, "zone": "a", "tags": ["v2"], "weight": 7, "health": "warning", "metadata": {"k": 1}}`)
 	e.set("/services/api/bad", "not an address")
@@ -123,10 +123,10 @@ func (e *etcdServer) testFields(d *discovery) {
 		"api.example.org:443 url PASSING zone= weight=100 draining=false tags=[] ports=map[]",
 	}
 	all := d.awaitText("api", append([]string{"10.2.0.1:9000 grpc PASSING zone= weight=100 draining=false tags=[] ports=map[]"}, kept...)...)
-	e.check(same(all["10.2.0.2"].GetMetadata()["k"], "1"))
+	e.Must(same(all["10.2.0.2"].GetMetadata()["k"], "1"))
 	d.awaitProblems(1)
 	_, err = e.client.Revoke(e.ctx(), lease.ID)
-	e.check(err)
+	e.Must(err)
 	d.awaitText("api", kept...)
 	e.remove("api")
 	d.awaitText("api")
@@ -140,7 +140,7 @@ func (e *etcdServer) testExpiry(d *discovery) {
 	d.awaitHealth("web", 3, 1)
 	e.setHealth("web", true)
 	_, err := e.client.Compact(e.ctx(), e.set("other", "x"), clientv3.WithCompactPhysical())
-	e.check(err)
+	e.Must(err)
 	close(g.opened)
 	d.awaitHealth("web", 4, 0)
 	d.awaitStatus(func(status *pb.DiscoveryStatus) error { return same(status.GetErrors(), 0) })
@@ -159,7 +159,7 @@ func testEtcdRestore(d *discovery) {
 	d.apply(e.spec(e.url()))
 	d.awaitHealth("web", 3, 1)
 	e.stop()
-	e.check(os.RemoveAll(e.path(e.memberName(0))))
+	e.Must(os.RemoveAll(e.Path(e.memberName(0))))
 	e.launch()
 	d.awaitState("holding", "")
 	d.awaitHealth("web", 3, 1)
@@ -174,19 +174,19 @@ func testEtcdLeaderLoss(d *discovery) {
 	e.add(4, "web")
 	d.apply(object{"etcd": object{"endpoints": e.urls}})
 	d.awaitHealth("web", 4, 0)
-	e.check(e.members[0].Pause()) // its connection stays open
+	e.Must(e.members[0].Pause()) // its connection stays open
 	e.client.SetEndpoints(e.urls[1])
 	e.eventually("a write", func(ctx context.Context) error {
 		_, err := e.client.Put(ctx, "/services/web/4", addressOf(4)+":8080")
 		return err
 	})
 	d.awaitHealth("web", 5, 0)
-	e.check(e.members[0].Kill())
-	e.check(e.members[2].Kill())
+	e.Must(e.members[0].Kill())
+	e.Must(e.members[2].Kill())
 	d.awaitState("failing", "")
 	d.awaitHealth("web", 5, 0)
 	d.delete()
-	e.check(e.members[1].Kill())
+	e.Must(e.members[1].Kill())
 }
 
 // testCredentials also restarts etcd, which forgets its tokens, as in etcd-io/etcd#11954.
@@ -209,9 +209,9 @@ func (e *etcdServer) testCredentials(d *discovery) {
 	d.setCredential("right")
 	d.awaitHealth("web", 4, 0)
 	var err error
-	e.check(e.client.Close())
+	e.Must(e.client.Close())
 	e.client, err = clientv3.New(clientv3.Config{Endpoints: e.urls, Username: "root", Password: "root", Logger: zap.NewNop()})
-	e.check(err)
+	e.Must(err)
 	e.stop()
 	e.launch()
 	e.setHealth("web", false)

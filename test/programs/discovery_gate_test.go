@@ -24,7 +24,7 @@ type gate struct {
 // startGate speaks HTTP/1.1 to an https target, and otherwise HTTP/2, which gRPC requires.
 func startGate(s *session, target string, isWatch func(*http.Request) bool) *gate {
 	to, err := url.Parse(target)
-	s.check(err)
+	s.Must(err)
 	var protocols http.Protocols
 	protocols.SetHTTP1(to.Scheme == "https")
 	protocols.SetUnencryptedHTTP2(true)

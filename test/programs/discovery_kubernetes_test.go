@@ -29,13 +29,13 @@ func startKubernetesSource(s *session) source {
 
 func (k *kubernetesSource) url() string { return k.apiServer.url }
 
-func (k *kubernetesSource) stop() { k.check(k.process.Kill()) }
+func (k *kubernetesSource) stop() { k.Must(k.process.Kill()) }
 
 func (k *kubernetesSource) spec(address string) object {
 	fields := object{"address": address, "token_secret": "credential"}
 	if address == k.url() {
-		ca, err := os.ReadFile(k.path("ca.pem"))
-		k.check(err)
+		ca, err := os.ReadFile(k.Path("ca.pem"))
+		k.Must(err)
 		fields["tls"] = object{"ca": string(ca)}
 	}
 	return object{"secret": k.token, "kubernetes": fields}
@@ -77,7 +77,7 @@ func (k *kubernetesSource) add(count int, services ...string) {
 			return err
 		})
 	}
-	k.check(group.Wait())
+	k.Must(group.Wait())
 }
 
 func (k *kubernetesSource) setHealth(service string, healthy bool) {
@@ -115,8 +115,8 @@ func (k *kubernetesSource) testFields(d *discovery) {
 		"10.2.0.2:8080 api-1 PASSING zone= weight=100 draining=true tags=[] ports=map[admin:81 http:8080]",
 		"10.2.0.3:8080 api-2 CRITICAL zone= weight=100 draining=false tags=[] ports=map[admin:81 http:8080]",
 		"api.example.org:443 api.example.org-443 PASSING zone= weight=100 draining=false tags=[] ports=map[]")
-	k.check(same(all["10.2.0.1"].GetMetadata()["team"], "a"))
-	k.check(same(all["10.2.0.1"].GetOrigin().GetObject(), "pod/shop/api-0"))
+	k.Must(same(all["10.2.0.1"].GetMetadata()["team"], "a"))
+	k.Must(same(all["10.2.0.1"].GetOrigin().GetObject(), "pod/shop/api-0"))
 	k.must(http.MethodDelete, slicesPath("staging")+"/api", nil)
 	k.remove("api")
 	d.awaitText("api")

@@ -144,14 +144,15 @@ func testScale(d *discovery, from source, endpoints int) {
 func (d *discovery) measure(service string, change func(), done func(*pb.Instance) bool) time.Duration {
 	ctx := d.ctx()
 	_, before, err := d.instances(ctx, service)
-	d.check(err)
+	d.Must(err)
 	if d.revision != 0 && before != d.revision {
 		d.Errorf("the revision rose from %d to %d without a change", d.revision, before)
 	}
 	start := time.Now()
 	for change(); ; time.Sleep(2 * time.Millisecond) {
 		all, revision, err := d.instances(ctx, service)
-		if d.check(err); done(all[addressOf(0)]) {
+		d.Must(err)
+		if done(all[addressOf(0)]) {
 			if d.revision = revision; revision != before+1 {
 				d.Errorf("one change of %s took %d writes", service, revision-before)
 			}
@@ -179,7 +180,7 @@ func newDiscovery(s *session, namespace string) *discovery {
 	}
 	nodes.InitialState(state)
 	conn, err := grpc.NewClient("region:///127.0.0.1", grpc.WithResolvers(nodes), grpc.WithTransportCredentials(credentials.NewTLS(s.region.tlsConfig(operator))))
-	s.check(err)
+	s.Must(err)
 	s.Cleanup(func() { _ = conn.Close() })
 	d := &discovery{session: s, namespace: namespace, conn: conn}
 	if namespace != "default" {
@@ -208,7 +209,7 @@ func (d *discovery) apply(fields ...object) {
 		delete(document, "secret")
 	}
 	text, err := json.Marshal(document)
-	d.check(err)
+	d.Must(err)
 	d.cli(string(text), "apply", "-f", "-")
 }
 
@@ -280,9 +281,9 @@ func (d *discovery) checkUntouched(before map[string]*pb.Instance) {
 	d.Helper()
 	for address, in := range d.await("web", func(map[string]*pb.Instance) error { return nil }) {
 		if address != addressOf(0) {
-			d.check(same(in.GetMeta().GetModifyRevision(), before[address].GetMeta().GetModifyRevision()))
+			d.Must(same(in.GetMeta().GetModifyRevision(), before[address].GetMeta().GetModifyRevision()))
 		}
-		d.check(same(in.GetOrigin().GetDiscovery(), discoveryName))
+		d.Must(same(in.GetOrigin().GetDiscovery(), discoveryName))
 	}
 }
 

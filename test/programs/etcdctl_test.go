@@ -85,7 +85,7 @@ func (e etcdctl) testKeys() {
 	for _, want := range []string{"SUCCESS\n\nOK\n", "FAILURE\n\n/fruit/a\nfig\n"} {
 		txn := e.command(e.line("txn")...)
 		txn.Stdin = strings.NewReader("value(\"/fruit/a\") = \"apple\"\n\nput /fruit/a fig\n\nget /fruit/a\n\n")
-		e.check(same(e.run(txn), want))
+		e.Must(same(e.run(txn), want))
 	}
 	e.expect("^1\n$", "del", "/fruit/b")
 	watch := e.start("watch", e.line("watch", "/fruit/", "--prefix", "--rev", first)...)
@@ -116,12 +116,12 @@ func (e etcdctl) testCluster() {
 			ClientURLs []string
 		}
 	}
-	e.check(json.Unmarshal([]byte(e.run(e.command(e.line("member", "list", "-w", "json")...))), &list))
-	e.check(same(len(list.Members), nodeCount))
+	e.Must(json.Unmarshal([]byte(e.run(e.command(e.line("member", "list", "-w", "json")...))), &list))
+	e.Must(same(len(list.Members), nodeCount))
 	urls := map[uint64]string{}
 	for _, member := range list.Members {
 		urls[member.ID] = strings.Join(member.ClientURLs, ",")
-		e.check(same(member.Name, nodeName(slices.Index(e.region.urls(), urls[member.ID]))))
+		e.Must(same(member.Name, nodeName(slices.Index(e.region.urls(), urls[member.ID]))))
 	}
 	var endpoints []struct {
 		Endpoint string
@@ -132,11 +132,11 @@ func (e etcdctl) testCluster() {
 			Leader uint64
 		}
 	}
-	e.check(json.Unmarshal([]byte(e.run(e.command(e.line("endpoint", "status", "--cluster", "-w", "json")...))), &endpoints))
-	e.check(same(len(endpoints), nodeCount))
+	e.Must(json.Unmarshal([]byte(e.run(e.command(e.line("endpoint", "status", "--cluster", "-w", "json")...))), &endpoints))
+	e.Must(same(len(endpoints), nodeCount))
 	for _, endpoint := range endpoints {
-		e.check(same(urls[endpoint.Status.Header.Member], endpoint.Endpoint))
-		e.check(same(urls[endpoint.Status.Leader] != "", true))
+		e.Must(same(urls[endpoint.Status.Header.Member], endpoint.Endpoint))
+		e.Must(same(urls[endpoint.Status.Leader] != "", true))
 	}
 	e.expect(`^(\S+ is healthy.*\n){3}$`, "endpoint", "health")
 }
@@ -148,8 +148,8 @@ func (e etcdctl) testElection() {
 	e.awaitKeys("president/", 2)
 	observer := e.start("observer", e.line("elect", "--listen", "president")...)
 	e.awaitOutput(observer, "alice")
-	e.check(same(second.Tail(), ""))
-	e.check(first.Cmd.Process.Signal(os.Interrupt))
+	e.Must(same(second.Tail(), ""))
+	e.Must(first.Cmd.Process.Signal(os.Interrupt))
 	e.awaitOutput(second, "bob")
 	e.awaitOutput(observer, "bob")
 }
@@ -160,32 +160,32 @@ func (e etcdctl) testLocks() {
 	contenders := []func(script string) *exec.Cmd{
 		func(script string) *exec.Cmd { return e.command(e.line("lock", "job", "--", "sh", "-c", script)...) },
 		func(script string) *exec.Cmd {
-			return e.region.command(e.ctx(), e.group.Dir, "lock", "-t", e.tenant, "job", "--", "sh", "-c", script)
+			return e.region.command(e.ctx(), e.Group.Dir, "lock", "-t", e.tenant, "job", "--", "sh", "-c", script)
 		},
 	}
 	for i := range contenders {
 		holder, waiter := contenders[i](hold), contenders[1-i]("test ! -e held && touch acquired")
 		release := e.hold(holder)
-		e.check(waiter.Start())
+		e.Must(waiter.Start())
 		e.awaitKeys("job/", 2)
 		release()
-		e.check(waiter.Wait())
-		e.check(os.Remove(e.path("acquired")))
+		e.Must(waiter.Wait())
+		e.Must(os.Remove(e.Path("acquired")))
 		res, err := e.etcd.Get(e.ctx(), "job/", clientv3.WithPrefix())
-		e.check(err)
-		e.check(same(res.Count, 0))
+		e.Must(err)
+		e.Must(same(res.Count, 0))
 	}
 }
 
 // hold waits until a command has the lock, and returns a function that ends it.
 func (e etcdctl) hold(holder *exec.Cmd) (release func()) {
-	e.check(holder.Start())
+	e.Must(holder.Start())
 	e.eventually("the lock", func(context.Context) error {
-		_, err := os.Stat(e.path("held"))
+		_, err := os.Stat(e.Path("held"))
 		return err
 	})
 	return func() {
-		e.check(os.Remove(e.path("held")))
-		e.check(holder.Wait())
+		e.Must(os.Remove(e.Path("held")))
+		e.Must(holder.Wait())
 	}
 }

@@ -19,32 +19,32 @@ func testGoClient(s *session) {
 	// A mutex, an election and a watch outlive the leader of the region.
 	holder, rival := newLeaseSession(s), newLeaseSession(s)
 	mutex, election := concurrency.NewMutex(holder, "mutex"), concurrency.NewElection(holder, "election")
-	s.check(mutex.Lock(s.ctx()))
-	s.check(election.Campaign(s.ctx(), "holder"))
+	s.Must(mutex.Lock(s.ctx()))
+	s.Must(election.Campaign(s.ctx(), "holder"))
 	watch := s.etcd.Watch(s.Context(), "election/", clientv3.WithPrefix(), clientv3.WithRev(election.Header().Revision+1))
 	for outage := range outageCount() {
 		s.loseLeader()
 		value := fmt.Sprint("outage-", outage)
 		s.eventually("a proclamation", func(ctx context.Context) error { return election.Proclaim(ctx, value) })
 		awaitValue(s, watch, value)
-		s.check(same(concurrency.NewMutex(rival, "mutex").TryLock(s.ctx()), concurrency.ErrLocked))
+		s.Must(same(concurrency.NewMutex(rival, "mutex").TryLock(s.ctx()), concurrency.ErrLocked))
 	}
 	fenced := func() bool {
 		res, err := s.etcd.Txn(s.ctx()).If(mutex.IsOwner()).Then(clientv3.OpPut("guarded", "")).Commit()
-		s.check(err)
+		s.Must(err)
 		return !res.Succeeded
 	}
-	s.check(same(fenced(), false))
-	s.check(holder.Close())
-	s.check(concurrency.NewMutex(rival, "mutex").Lock(s.ctx()))
-	s.check(same(fenced(), true))
-	s.check(concurrency.NewElection(rival, "election").Campaign(s.ctx(), "rival"))
+	s.Must(same(fenced(), false))
+	s.Must(holder.Close())
+	s.Must(concurrency.NewMutex(rival, "mutex").Lock(s.ctx()))
+	s.Must(same(fenced(), true))
+	s.Must(concurrency.NewElection(rival, "election").Campaign(s.ctx(), "rival"))
 	awaitValue(s, watch, "rival")
 }
 
 func newLeaseSession(s *session) *concurrency.Session {
 	lease, err := concurrency.NewSession(s.connect(s.tenant), concurrency.WithTTL(30))
-	s.check(err)
+	s.Must(err)
 	s.Cleanup(lease.Orphan)
 	return lease
 }
@@ -89,12 +89,12 @@ func testTransfers(s *session) {
 			results <- err
 		}()
 	}
-	s.check(errors.Join(<-results, <-results, <-results))
+	s.Must(errors.Join(<-results, <-results, <-results))
 	for key, want := range map[string]int{"from": -transfers * len(levels), "to": transfers * len(levels)} {
 		res, err := s.etcd.Get(s.ctx(), key)
-		s.check(err)
-		s.check(same(len(res.Kvs), 1))
-		s.check(same(string(res.Kvs[0].Value), strconv.Itoa(want)))
+		s.Must(err)
+		s.Must(same(len(res.Kvs), 1))
+		s.Must(same(string(res.Kvs[0].Value), strconv.Itoa(want)))
 	}
 }
 
@@ -103,13 +103,13 @@ func testTransfers(s *session) {
 func testLaggingNodes(s *session) {
 	for i := range 40 {
 		put, err := s.etcd.Put(s.ctx(), "fresh", strconv.Itoa(i))
-		s.check(err)
+		s.Must(err)
 		get := clientv3.OpGet("fresh", clientv3.WithRev(put.Header.Revision), clientv3.WithSerializable())
 		if i%2 == 1 {
 			get = clientv3.OpTxn(nil, []clientv3.Op{get}, nil)
 		}
 		_, err = s.etcd.Do(s.ctx(), get)
-		s.check(err)
+		s.Must(err)
 	}
 }
 
@@ -118,10 +118,10 @@ func testExpiry(s *session) {
 	const ttl = 5
 	granted := time.Now()
 	lost, err := concurrency.NewSession(s.etcd, concurrency.WithTTL(ttl))
-	s.check(err)
-	s.check(concurrency.NewMutex(lost, "abandoned").Lock(s.ctx()))
+	s.Must(err)
+	s.Must(concurrency.NewMutex(lost, "abandoned").Lock(s.ctx()))
 	lost.Orphan()
-	s.check(concurrency.NewMutex(newLeaseSession(s), "abandoned").Lock(s.ctx()))
+	s.Must(concurrency.NewMutex(newLeaseSession(s), "abandoned").Lock(s.ctx()))
 	if age := time.Since(granted); age < ttl*time.Second {
 		s.Fatalf("a lease of %d s expired after %v", ttl, age)
 	}

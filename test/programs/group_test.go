@@ -7,8 +7,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
-	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
@@ -44,26 +42,23 @@ func newGroupSession(t *testing.T, rules string) *groupSession {
 	w, err := wan.New(names...)
 	check(t, err)
 	t.Cleanup(w.Close)
-	s := &groupSession{session: &session{T: t, tenant: defaultTenant, group: procs.GroupFor(t)}, ca: testca.New()}
-	testca.Write(s.path("ca"), s.ca.Certificate)
-	testca.Write(s.path("client"), s.ca.Issue(testca.Names(defaultTenant)))
-	testca.Write(s.path(operator), s.ca.Issue(testca.Names(operator)))
+	s := &groupSession{session: &session{Shell: newShell(t), tenant: defaultTenant}, ca: testca.New()}
+	testca.Write(s.Path("ca"), s.ca.Certificate)
+	testca.Write(s.Path("client"), s.ca.Issue(testca.Names(defaultTenant)))
+	testca.Write(s.Path(operator), s.ca.Issue(testca.Names(operator)))
 	sites := fleet.GroupSites(names, 1, 1, 1)
 	for i, site := range sites {
 		w.Both(site.Name, names[(i+1)%len(names)], wan.Line{Delay: 40 * time.Millisecond})
-		testca.Write(s.path(site.Name), s.ca.Issue(testca.Names("127.0.0.1", w.IP(site.Name))))
 		sites[i].Adjust = func(p *procs.Place) {
 			site.Adjust(p)
-			p.Host, p.TLS = w.IP(site.Name), s.tlsConfig(operator)
-			p.Settings["tls"] = object{"cert": s.path(site.Name + ".pem"), "key": s.path(site.Name + ".key"), "client-ca": s.path("ca.pem")}
-			p.Settings["operators"] = []string{operator}
+			p.Host, p.CA = w.IP(site.Name), s.ca
 		}
 	}
 	s.fleet, err = fleet.StartSites(s.ctx(), w, os.Getenv("SUPERCLUSTER_BINARY"), sites)
-	s.check(err)
+	s.Must(err)
 	t.Cleanup(s.close)
 	s.eu, s.us, s.witness = s.fleet.Regions[0], s.fleet.Regions[1], s.fleet.Regions[2]
-	s.check(s.fleet.JoinMembers(s.ctx()))
+	s.Must(s.fleet.JoinMembers(s.ctx()))
 	s.lead(s.eu)
 	for _, r := range s.fleet.Regions {
 		s.cli(r, fmt.Sprintf(binding, defaultTenant, rules), "apply", "-f", "-")
@@ -93,7 +88,7 @@ func (s *groupSession) clientIn(r *fleet.Region, config clientv3.Config) *client
 	config.TLS, config.Logger = s.tlsConfig(defaultTenant), zap.NewNop()
 	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(s.place(r).Dial)}
 	client, err := clientv3.New(config)
-	s.check(err)
+	s.Must(err)
 	s.Cleanup(func() { _ = client.Close() })
 	return client
 }
@@ -101,23 +96,20 @@ func (s *groupSession) clientIn(r *fleet.Region, config clientv3.Config) *client
 // cli runs a command of the operator in a region, and returns its output.
 func (s *groupSession) cli(r *fleet.Region, input string, args ...string) string {
 	s.Helper()
-	cmd := exec.CommandContext(s.ctx(), os.Getenv("SUPERCLUSTER_BINARY"), args...)
-	cmd.Env = []string{
-		"HOME=" + s.group.Dir, "SUPERCLUSTER_SERVER=" + r.GRPC[0], "SUPERCLUSTER_CA=" + s.path("ca.pem"),
-		"SUPERCLUSTER_CERT=" + s.path(operator+".pem"), "SUPERCLUSTER_KEY=" + s.path(operator+".key"),
+	there := s.Shell
+	there.Enter, there.Env = s.place(r).Inside, []string{
+		"HOME=" + s.Group.Dir, "SUPERCLUSTER_SERVER=" + r.GRPC[0], "SUPERCLUSTER_CA=ca.pem",
+		"SUPERCLUSTER_CERT=" + operator + ".pem", "SUPERCLUSTER_KEY=" + operator + ".key",
 	}
-	var out, remarks strings.Builder
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &remarks
-	if err := s.place(r).Inside(cmd.Run); err != nil {
-		s.Fatalf("%s: %s: %v\n%s", r.Name, cmd, err, &remarks)
-	}
-	return strings.TrimSpace(out.String())
+	out, err := there.Exec(input, append([]string{os.Getenv("SUPERCLUSTER_BINARY")}, args...)...)
+	s.Must(err)
+	return out
 }
 
 // lead makes a region the leader of the group, and waits until the group could lose any region.
 func (s *groupSession) lead(r *fleet.Region) {
 	s.Helper()
-	s.check(s.fleet.Survive(s.ctx(), r))
+	s.Must(s.fleet.Survive(s.ctx(), r))
 	s.eventually(r.Name+" to lead the group", func(ctx context.Context) error {
 		leader, _, err := r.AwaitGroup(ctx, len(s.fleet.Regions))
 		if err != nil {
@@ -139,14 +131,14 @@ func (s *groupSession) setCut(r *fleet.Region, cut bool) {
 // lose kills the server of a region. Its network is silent too, so no connection is reset.
 func (s *groupSession) lose(r *fleet.Region) {
 	s.setCut(r, true)
-	s.check(r.Servers[0].Kill())
+	s.Must(r.Servers[0].Kill())
 }
 
 // restart brings a region back, and waits until it votes.
 func (s *groupSession) restart(r *fleet.Region) {
 	s.Helper()
 	s.setCut(r, false)
-	s.check(r.Restart(0))
+	s.Must(r.Restart(0))
 	_, _, err := r.AwaitGroup(s.ctx(), len(s.fleet.Regions))
-	s.check(err)
+	s.Must(err)
 }

@@ -80,10 +80,10 @@ func (k *apiServer) testConflicts() {
 		if err := <-results; err == nil {
 			winners++
 		} else {
-			k.check(hasStatus(err, http.StatusConflict))
+			k.Must(hasStatus(err, http.StatusConflict))
 		}
 	}
-	k.check(same(winners, 1))
+	k.Must(same(winners, 1))
 	k.mustFail(http.StatusConflict, http.MethodDelete, path, object{"preconditions": object{"resourceVersion": stale}})
 	k.must(http.MethodDelete, path, nil)
 	k.mustFail(http.StatusNotFound, http.MethodGet, path, nil)
@@ -108,12 +108,12 @@ func (k *apiServer) testPages() (token string) {
 			if err != nil {
 				return err
 			}
-			k.check(same(len(page.Items), min(limit, count-seen)))
+			k.Must(same(len(page.Items), min(limit, count-seen)))
 			for _, item := range page.Items {
-				k.check(same(item.Metadata.Name+" "+item.Data["value"], name(seen)+" listed"))
+				k.Must(same(item.Metadata.Name+" "+item.Data["value"], name(seen)+" listed"))
 				seen++
 			}
-			k.check(same(page.Metadata.RemainingItemCount, count-seen))
+			k.Must(same(page.Metadata.RemainingItemCount, count-seen))
 			if next = page.Metadata.Continue; next != "" {
 				token = next
 			}
@@ -167,8 +167,8 @@ func (k *apiServer) testCustomResources() {
 		k.Fatalf("an object of 1.8 MB: %v", err)
 	}
 	list := k.must(http.MethodGet, widgets, nil)
-	k.check(same(len(list.Items), 1))
-	k.check(same(len(list.Items[0].Data["value"]), 1_400_000))
+	k.Must(same(len(list.Items), 1))
+	k.Must(same(len(list.Items[0].Data["value"]), 1_400_000))
 }
 
 // testConsistentCache checks the features that the API server uses only if the store answers progress requests. Secrets do not
@@ -179,12 +179,12 @@ func (k *apiServer) testConsistentCache() {
 		k.put("unrelated", "")
 		k.must(http.MethodGet, "/api/v1/secrets", nil)
 		metrics, err := k.text(ctx, http.MethodGet, "/metrics", nil)
-		k.check(err)
+		k.Must(err)
 		return same(served.Match(metrics), true)
 	})
 	k.put("unrelated", "")
 	const streamingList = "/api/v1/secrets?sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"
-	k.check(k.watch(k.ctx(), streamingList, func(e watchEvent) bool {
+	k.Must(k.watch(k.ctx(), streamingList, func(e watchEvent) bool {
 		return e.Object.Metadata.Annotations["k8s.io/initial-events-end"] == ""
 	}))
 }
@@ -195,8 +195,8 @@ func (k *apiServer) testIsolation() {
 	for _, item := range k.must(http.MethodGet, configMaps, nil).Items {
 		names = append(names, item.Metadata.Name)
 	}
-	k.check(same(strings.Join(names, " "), counterName+" only-"+k.tenant))
-	keys := k.run(k.region.command(k.ctx(), k.group.Dir, "kv", "list", "-t", k.tenant, "/registry/configmaps/shop/only-"))
+	k.Must(same(strings.Join(names, " "), counterName+" only-"+k.tenant))
+	keys := k.run(k.region.command(k.ctx(), k.Group.Dir, "kv", "list", "-t", k.tenant, "/registry/configmaps/shop/only-"))
 	if strings.Count(keys, "only-") != 1 || !strings.Contains(keys, "only-"+k.tenant) {
 		k.Fatalf("the keys of the tenant:\n%s", keys)
 	}
@@ -211,7 +211,7 @@ func (k *apiServer) testCompaction(version, token string) {
 	k.awaitStatus(http.StatusGone, "/api/v1/namespaces/paged/configmaps?limit=1&continue="+token)
 	if !k.cached { // the cache has a history of its own
 		err := k.watch(k.ctx(), configMaps+"?resourceVersion="+version, func(watchEvent) bool { return false })
-		k.check(hasStatus(err, http.StatusGone))
+		k.Must(hasStatus(err, http.StatusGone))
 	}
 	k.must(http.MethodGet, configMaps+"/only-"+k.tenant, nil)
 }

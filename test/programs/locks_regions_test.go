@@ -21,12 +21,12 @@ const lockTTL = 15 * time.Second // the default of `consul lock`
 func TestThirdParty_LocksAcrossRegions(t *testing.T) {
 	s := newGroupSession(t, kubernetesRules)
 	holder := s.clientIn(s.us, clientv3.Config{Endpoints: s.eu.Etcd, DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: time.Second})
-	s.check(holder.Sync(s.ctx()))
-	s.check(same(len(holder.Endpoints()), len(s.fleet.Regions)))
+	s.Must(holder.Sync(s.ctx()))
+	s.Must(same(len(holder.Endpoints()), len(s.fleet.Regions)))
 	first, second := s.etcdSession(holder), s.etcdSession(s.clientIn(s.witness, clientv3.Config{Endpoints: s.witness.Etcd}))
 	mutex, election := concurrency.NewMutex(first, "/lock"), concurrency.NewElection(first, "/election")
-	s.check(mutex.Lock(s.ctx()))
-	s.check(election.Campaign(s.ctx(), "first"))
+	s.Must(mutex.Lock(s.ctx()))
+	s.Must(election.Campaign(s.ctx(), "first"))
 	next, successor := concurrency.NewMutex(second, "/lock"), concurrency.NewElection(second, "/election")
 	won := make(chan error, 2)
 	go func() { won <- next.Lock(t.Context()) }()
@@ -50,13 +50,13 @@ func TestThirdParty_LocksAcrossRegions(t *testing.T) {
 	s.restart(s.eu)
 
 	s.lose(s.us)
-	s.check(<-won)
-	s.check(<-won)
+	s.Must(<-won)
+	s.Must(<-won)
 	if next.Header().GetRevision() <= mutex.Header().GetRevision() || successor.Rev() <= election.Rev() {
 		t.Errorf("the fencing tokens have not increased: %v and %v", mutex.Header(), next.Header())
 	}
 	s.eventually("the second job", func(context.Context) error { return same(waiting.Exited(), true) })
-	s.check(same(waiting.Output(), "holding\n"))
+	s.Must(same(waiting.Output(), "holding\n"))
 	select {
 	case <-first.Done():
 	default:
@@ -66,7 +66,7 @@ func TestThirdParty_LocksAcrossRegions(t *testing.T) {
 
 func (s *groupSession) etcdSession(client *clientv3.Client) *concurrency.Session {
 	session, err := concurrency.NewSession(client, concurrency.WithTTL(int(lockTTL.Seconds())))
-	s.check(err)
+	s.Must(err)
 	s.Cleanup(session.Orphan)
 	return session
 }

@@ -97,8 +97,9 @@ func testNomad(s *consulSession) {
 	n.runJob("shop")
 	shop := n.awaitTask("shop", "hello")
 
-	s.check(n.expectVault(s.ctx(), billing.vaultToken, "GET secret/data/default/shop/db", "", http.StatusForbidden))
-	s.check(n.expectVault(s.ctx(), billing.vaultToken, "POST secret/data/default/billing/db", `{"data": {"password": "mine"}}`, http.StatusForbidden))
+	s.Must(n.expectVault(s.ctx(), billing.vaultToken, "GET secret/data/default/shop/db", "", http.StatusForbidden))
+	s.Must(n.expectVault(s.ctx(), billing.vaultToken, "POST secret/data/default/billing/db", `{"data": {"password": "mine"}}`,
+		http.StatusForbidden))
 	n.awaitConsul(shop.consulToken, "GET kv/shop/greeting", http.StatusOK)
 	n.awaitConsul(shop.consulToken, "PUT kv/shop/greeting", http.StatusForbidden)
 	n.awaitLogins(4) // each job has one for its service and one for its task
@@ -145,16 +146,16 @@ func startNomad(s *consulSession) *nomad {
 	var token struct{ SecretID string }
 	text, err := s.call(s.ctx(), http.MethodPut, "acl/token",
 		`{"NodeIdentities": [{"NodeName": "worker", "Datacenter": "dc1"}], "TemplatedPolicies": [{"TemplateName": "builtin/nomad-client"}]}`)
-	s.check(err)
-	s.check(json.Unmarshal([]byte(text), &token))
-	s.writeFile("agent.token", token.SecretID)
+	s.Must(err)
+	s.Must(json.Unmarshal([]byte(text), &token))
+	s.Write("agent.token", token.SecretID)
 	agent := s.start("agent", s.region.binary, "agent", "--consul", "--node", "worker", "--advertise", "127.0.0.1", "--http", n.agent, "--dns", "off",
 		"--server", strings.Join(s.region.native, ","), "--ca", "ca.pem", "--token-file", "agent.token", "--tenant", s.tenant)
 	s.eventually("the local agent", func(ctx context.Context) error {
 		return n.expectStatus(ctx, "GET http://"+n.agent+"/v1/agent/self", "", http.Header{"X-Consul-Token": {token.SecretID}}, http.StatusOK)
 	}, agent)
 
-	s.writeFile("nomad.hcl", fmt.Sprintf(nomadConfig, s.group.Dir, portOf(addresses[0]), portOf(addresses[1]), portOf(addresses[2]),
+	s.Write("nomad.hcl", fmt.Sprintf(nomadConfig, s.Group.Dir, portOf(addresses[0]), portOf(addresses[1]), portOf(addresses[2]),
 		n.agent, token.SecretID, n.vault, n.namespace))
 	n.launch()
 	n.awaitPassing("nomad-client")
@@ -173,15 +174,15 @@ func portOf(address string) uint16 { return netip.MustParseAddrPort(address).Por
 // launch starts Nomad, as nobody if the test runs as root. As root, it would create cgroups and mounts on the host.
 func (n *nomad) launch() {
 	// The Docker driver lists containers even if it is not allowed, so it gets a socket that does not exist.
-	args := n.isolated("DOCKER_HOST=unix://" + n.path("no-docker.sock"))
+	args := n.isolated("DOCKER_HOST=unix://" + n.Path("no-docker.sock"))
 	program := n.installed("nomad/bin/nomad")
 	if os.Geteuid() == 0 {
 		n.run(n.command("cp", program, "nomad")) // that user may be unable to enter the checkout
-		program = n.path("nomad")
+		program = n.Path("nomad")
 		id := fmt.Sprint(testpg.Nobody)
 		args = append(args, "setpriv", "--reuid", id, "--regid", id, "--clear-groups", "--pdeathsig", "TERM")
 		for _, name := range []string{".", "ca.pem", "nomad.hcl", "nomad"} {
-			n.check(os.Chown(n.path(name), testpg.Nobody, testpg.Nobody))
+			n.Must(os.Chown(n.Path(name), testpg.Nobody, testpg.Nobody))
 		}
 	}
 	n.process = n.start("nomad", append(args, program, "agent", "-dev", "-config", "nomad.hcl")...)
@@ -202,10 +203,10 @@ func (n *nomad) runJob(name string) {
 	n.awaitVault(n.admin, "POST secret/data/default/"+name+"/db", `{"data": {"password": "password-of-`+name+`"}}`, http.StatusOK)
 	n.setKey(name+"/greeting", "hello")
 	job, err := os.ReadFile("testdata/nomad/job.hcl")
-	n.check(err)
-	n.writeFile("job.hcl", strings.ReplaceAll(string(job), "NAME", name))
+	n.Must(err)
+	n.Write("job.hcl", strings.ReplaceAll(string(job), "NAME", name))
 	port := portOf(startBackend(n.session, http.StatusOK).Listener.Addr().String())
-	n.cli("job", "run", "-detach", "-var", "directory="+n.group.Dir, "-var", fmt.Sprint("port=", port), "job.hcl")
+	n.cli("job", "run", "-detach", "-var", "directory="+n.Group.Dir, "-var", fmt.Sprint("port=", port), "job.hcl")
 	n.awaitPassing(name)
 }
 
@@ -213,7 +214,7 @@ func (n *nomad) runJob(name string) {
 func (n *nomad) awaitTask(job, greeting string) (task nomadTask) {
 	n.Helper()
 	n.eventually("the task of "+job, func(ctx context.Context) error {
-		text, err := os.ReadFile(n.path(job + ".seen"))
+		text, err := os.ReadFile(n.Path(job + ".seen"))
 		if err != nil {
 			return err
 		}

@@ -29,7 +29,7 @@ func TestThirdParty_PatroniInTwoRegions(t *testing.T) {
 				hosts = s.eu.Etcd
 			}
 			return patroniStore{section: "etcd3", scope: "/service/shop/", settings: object{
-				"hosts": hosts, "protocol": "https", "cacert": s.path("ca.pem"), "cert": s.path("client.pem"), "key": s.path("client.key"),
+				"hosts": hosts, "protocol": "https", "cacert": s.Path("ca.pem"), "cert": s.Path("client.pem"), "key": s.Path("client.key"),
 			}}
 		})
 	})
@@ -38,7 +38,7 @@ func TestThirdParty_PatroniInTwoRegions(t *testing.T) {
 		s := newGroupSession(t, consulPatroniRules)
 		testPatroniInTwoRegions(s, func(r *fleet.Region) patroniStore {
 			return patroniStore{section: "consul", scope: "service/shop/", settings: object{
-				"url": "https://" + r.Listen[0]["http"], "cacert": s.path("ca.pem"), "register_service": true,
+				"url": "https://" + r.Listen[0]["http"], "cacert": s.Path("ca.pem"), "register_service": true,
 				"token": s.cli(r, "", "token", "create", defaultTenant, "-t", defaultTenant),
 			}}
 		})
@@ -90,7 +90,7 @@ func testPatroniInTwoRegions(s *groupSession, storeIn func(*fleet.Region) patron
 
 	// Only the server of the primary's region dies. With etcd, Patroni turns to another region. With Consul, it knows no other
 	// address, and stays the primary in its failsafe mode.
-	s.check(s.eu.Servers[0].Kill())
+	s.Must(s.eu.Servers[0].Kill())
 	writes.outlastLease(a)
 	s.restart(s.eu)
 	a.checkNeverDemoted()
@@ -187,7 +187,7 @@ func (p *probes) wantPrimaries(want string) {
 			p.Fatalf("%s accepted a write before %s had stopped", tenure.member, all[i-1].member)
 		}
 	}
-	p.check(same(strings.Join(got, " "), want))
+	p.Must(same(strings.Join(got, " "), want))
 	if n := len(all); n > 1 {
 		p.Logf("%s took over after %v without a primary", all[n-1].member, all[n-1].begin.Sub(all[n-2].end).Round(time.Millisecond))
 	}

@@ -36,7 +36,7 @@ func etcdStore(s *session) patroniStore {
 	// Patroni knows only the node that is killed first, so it must find the others in the member list.
 	return patroniStore{section: "etcd3", scope: "/service/shop/", settings: object{
 		"hosts": []string{s.region.etcd[s.region.leader.Load()]}, "protocol": "https",
-		"cacert": s.path("ca.pem"), "cert": s.path("client.pem"), "key": s.path("client.key"),
+		"cacert": s.Path("ca.pem"), "cert": s.Path("client.pem"), "key": s.Path("client.key"),
 	}}
 }
 
@@ -116,7 +116,7 @@ func testPatroniFailsafe(s *session) {
 	tenure, survivor := a.awaitLeader(), int(s.region.leader.Load())
 	lost := []int{(survivor + 1) % nodeCount, (survivor + 2) % nodeCount}
 	for _, node := range lost {
-		s.check(s.region.servers[node].Kill())
+		s.Must(s.region.Servers[node].Kill())
 	}
 	since := time.Now()
 	s.eventually("the failsafe mode to outlast the lease", func(context.Context) error {
@@ -125,10 +125,10 @@ func testPatroniFailsafe(s *session) {
 	})
 	a.replicate(b, 1)
 	for _, node := range lost {
-		s.check(s.region.start(node))
+		s.Must(s.region.Restart(node))
 	}
 	a.changeSetting(b, 5)
-	s.check(same(a.awaitLeader(), tenure))
+	s.Must(same(a.awaitLeader(), tenure))
 	a.checkNeverDemoted()
 }
 
@@ -147,7 +147,7 @@ func startMembers(a, b *patroni) (primary, replica *patroni) {
 	return a, b
 }
 
-func (p *patroni) log() string { return p.output(p.process) }
+func (p *patroni) log() string { return p.process.Output() }
 
 func (p *patroni) checkNeverDemoted() {
 	p.Helper()
@@ -167,7 +167,8 @@ func newPatroni(s *session, store patroniStore, name string, addresses []string,
 			"initdb": []any{"no-sync", object{"encoding": "UTF8"}},
 		},
 		"postgresql": object{
-			"listen": p.address, "connect_address": p.address, "data_dir": s.path(name), "bin_dir": testpg.Programs(s), "pgpass": s.path(name + ".pgpass"),
+			"listen": p.address, "connect_address": p.address, "data_dir": s.Path(name), "bin_dir": testpg.Programs(s),
+			"pgpass":         s.Path(name + ".pgpass"),
 			"authentication": object{"superuser": object{"username": testpg.Superuser}, "replication": object{"username": "replicator"}},
 			"pg_hba":         []string{"host all all samenet trust", "host replication all samenet trust"},
 			"use_pg_rewind":  true,
@@ -182,26 +183,26 @@ func newPatroni(s *session, store patroniStore, name string, addresses []string,
 // launch starts Patroni, as nobody if the test runs as root.
 func (p *patroni) launch() {
 	text, err := json.Marshal(p.config)
-	p.check(err)
-	p.check(os.WriteFile(p.path(p.name+".yaml"), text, 0o600))
-	args := []string{"env", "LC_ALL=C", "HOME=" + p.group.Dir}
+	p.Must(err)
+	p.Must(os.WriteFile(p.Path(p.name+".yaml"), text, 0o600))
+	args := []string{"env", "LC_ALL=C", "HOME=" + p.Group.Dir}
 	if os.Geteuid() == 0 {
 		id := fmt.Sprint(testpg.Nobody)
 		args = append(args, "setpriv", "--reuid", id, "--regid", id, "--clear-groups", "--pdeathsig", "TERM")
 		for _, name := range []string{".", "ca.pem", "client.pem", "client.key", p.name + ".yaml"} {
-			p.check(os.Chown(p.path(name), testpg.Nobody, testpg.Nobody))
+			p.Must(os.Chown(p.Path(name), testpg.Nobody, testpg.Nobody))
 		}
 	}
 	program, err := filepath.EvalSymlinks(p.installed("python/bin/patroni"))
-	p.check(err)
+	p.Must(err)
 	p.process = p.startAt(p.place, "patroni-"+p.name, append(args, program, p.name+".yaml")...)
 	p.Cleanup(p.crash)
 }
 
 // crash ends Patroni and PostgreSQL, which Patroni starts in a session of its own.
 func (p *patroni) crash() {
-	p.check(p.process.Kill())
-	file := p.path(p.name + "/postmaster.pid")
+	p.Must(p.process.Kill())
+	file := p.Path(p.name + "/postmaster.pid")
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
@@ -276,11 +277,11 @@ func (p *patroni) changeSetting(replica *patroni, megabytes int) {
 			return err
 		}
 		var config object
-		p.check(same(len(res.Kvs), 1))
-		p.check(json.Unmarshal(res.Kvs[0].Value, &config))
+		p.Must(same(len(res.Kvs), 1))
+		p.Must(json.Unmarshal(res.Kvs[0].Value, &config))
 		config["postgresql"] = object{"parameters": object{"work_mem": value}}
 		text, err := json.Marshal(config)
-		p.check(err)
+		p.Must(err)
 		_, err = p.etcd.Put(ctx, p.scope+"config", string(text))
 		return err
 	})

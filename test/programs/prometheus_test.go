@@ -24,8 +24,8 @@ func testPrometheus(s *consulSession) {
 	s.register("Web_App", "web-1", backend(), "metrics", "v1")
 	s.register("db", "db-0", backend(), "metrics")
 	s.register("hidden", "hidden", backend())
-	s.writeFile("prometheus.yaml", fmt.Sprintf(prometheusConfig, s.address, s.token))
-	address := freeAddresses(s.T, 1)[0]
+	s.Write("prometheus.yaml", fmt.Sprintf(prometheusConfig, s.address, s.token))
+	address := s.FreeAddress()
 	prometheus := s.start("prometheus", s.installed("prometheus/bin/prometheus"), "--config.file=prometheus.yaml", "--web.listen-address="+address)
 	await := func(want ...string) {
 		s.Helper()

@@ -24,13 +24,13 @@ func testNodeClient(s *session) {
 
 func script(s *session, name string) string {
 	path, err := filepath.Abs(filepath.Join("testdata", name))
-	s.check(err)
+	s.Must(err)
 	return path
 }
 
 // testScript runs a script against a follower. The full form repeats it while a node is down.
 func testScript(s *session, command func(address string) []string) {
-	run := func() { s.check(same(s.run(s.command(command(s.region.follower())...)), "passed\n")) }
+	run := func() { s.Must(same(s.run(s.command(command(s.region.follower())...)), "passed\n")) }
 	run()
 	if testing.Short() {
 		return
@@ -52,7 +52,7 @@ func tunnel(s *session, address string) string {
 // forward returns an address that joins each of its connections to one from dial. The calls of dial do not overlap.
 func forward(s *session, dial func() (net.Conn, error)) string {
 	listener, err := new(net.ListenConfig).Listen(s.Context(), "tcp", "127.0.0.1:0")
-	s.check(err)
+	s.Must(err)
 	var running sync.WaitGroup
 	s.Cleanup(func() {
 		_ = listener.Close()

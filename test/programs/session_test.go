@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"supercluster/test/shell"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/wait"
 )
@@ -25,27 +26,30 @@ type object = map[string]any
 
 // session is the test of one program: its tenant, its processes, and a directory with ca.pem, client.pem and client.key.
 type session struct {
-	*testing.T
+	shell.Shell
 	region  *region
 	tenant  string
-	group   *procs.Group
 	outages *barrier
 	// etcd is a client of the tenant.
 	etcd *clientv3.Client
 }
 
 func newSession(t *testing.T, r *region, tenant string, outages *barrier) *session {
-	group := procs.GroupFor(t)
-	r.writeCredentials(group.Dir, tenant)
-	s := &session{T: t, region: r, tenant: tenant, group: group, outages: outages}
+	s := &session{Shell: newShell(t), region: r, tenant: tenant, outages: outages}
+	r.writeCredentials(s.Group.Dir, tenant)
 	s.etcd = s.connect(tenant)
 	return s
+}
+
+// newShell returns a shell whose programs inherit the environment, unless they are isolated.
+func newShell(t *testing.T) shell.Shell {
+	return shell.Shell{T: t, Group: procs.GroupFor(t), Patience: patience}
 }
 
 // connect returns a client of all nodes with a certificate for a name.
 func (s *session) connect(name string) *clientv3.Client {
 	client, err := clientv3.New(clientv3.Config{Endpoints: s.region.urls(), TLS: s.region.tlsConfig(name), Logger: zap.NewNop()})
-	s.check(err)
+	s.Must(err)
 	s.Cleanup(func() { _ = client.Close() })
 	return client
 }
@@ -53,21 +57,19 @@ func (s *session) connect(name string) *clientv3.Client {
 // loseLeader returns as soon as the leader of the region has been killed, which happens when all programs have called it.
 func (s *session) loseLeader() {
 	s.Helper()
-	s.check(s.outages.wait())
+	s.Must(s.outages.wait())
 }
 
 // installed returns the path of a file that tools/third-party.sh installs.
 func (s *session) installed(name string) string {
 	s.Helper()
 	path, err := filepath.Abs(filepath.Join(os.Getenv("SUPERCLUSTER_THIRD_PARTY"), name))
-	s.check(err)
+	s.Must(err)
 	if _, err := os.Stat(path); err != nil {
 		s.Fatalf("%s is not installed: run `tools/third-party.sh`: %v", filepath.Base(name), err)
 	}
 	return path
 }
-
-func (s *session) path(name string) string { return filepath.Join(s.group.Dir, name) }
 
 // start runs a program until the test ends, and shows the end of its log if the test fails.
 func (s *session) start(name string, args ...string) *procs.Process {
@@ -78,34 +80,11 @@ func (s *session) start(name string, args ...string) *procs.Process {
 // startAt is start in the network of a place.
 func (s *session) startAt(place procs.Place, name string, args ...string) (p *procs.Process) {
 	s.Helper()
-	start := func() (err error) {
-		p, err = s.group.Start(name, args...)
-		return err
-	}
-	if place.Inside != nil {
-		s.check(place.Inside(start))
-	} else {
-		s.check(start())
-	}
-	s.Cleanup(func() {
-		if s.Failed() {
-			s.Logf("log of %s:\n%s", name, p.Tail())
-		}
-		_ = p.Kill()
-	})
+	there := s.Shell
+	there.Enter = place.Inside
+	p = there.Start(name, args...)
+	s.Cleanup(func() { _ = p.Kill() })
 	return p
-}
-
-// output returns everything that a process has printed.
-func (s *session) output(p *procs.Process) string {
-	text, err := os.ReadFile(p.Log)
-	s.check(err)
-	return string(text)
-}
-
-func (s *session) writeFile(name, text string) {
-	s.Helper()
-	s.check(os.WriteFile(s.path(name), []byte(text), 0o600))
 }
 
 // run returns the output of a command that must succeed.
@@ -122,14 +101,12 @@ func (s *session) run(cmd *exec.Cmd) string {
 
 // command runs in the directory of the session.
 func (s *session) command(args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(s.ctx(), args[0], args[1:]...)
-	cmd.Dir = s.group.Dir
-	return cmd
+	return s.Command(s.ctx(), args...)
 }
 
 // isolated returns the prefix of a command that gets some variables, and none of the user's addresses, credentials or settings.
 func (s *session) isolated(variables ...string) []string {
-	return append([]string{"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + s.group.Dir, "TMPDIR=" + s.group.Dir}, variables...)
+	return append([]string{"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + s.Group.Dir, "TMPDIR=" + s.Group.Dir}, variables...)
 }
 
 // ctx returns a context for one step.
@@ -137,11 +114,6 @@ func (s *session) ctx() context.Context {
 	ctx, cancel := context.WithTimeout(s.Context(), patience)
 	s.Cleanup(cancel)
 	return ctx
-}
-
-func (s *session) check(err error) {
-	s.Helper()
-	check(s.T, err)
 }
 
 // eventually fails the test unless a condition returns nil in time, and before one of the processes exits.

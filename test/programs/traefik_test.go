@@ -24,7 +24,7 @@ func testTraefik(s *session) {
 	route("added")
 	await("added", http.StatusAccepted)
 	_, err := s.etcd.Delete(s.ctx(), "traefik/http/routers/initial/", clientv3.WithPrefix())
-	s.check(err)
+	s.Must(err)
 	await("initial", http.StatusNotFound)
 	for outage := range outageCount() {
 		s.loseLeader()
@@ -43,7 +43,7 @@ func startBackend(s *session, status int) *httptest.Server {
 
 // startTraefik returns a function that waits until Traefik responds to a path with a status.
 func startTraefik(s *session, providers ...string) (await func(path string, status int)) {
-	address := freeAddresses(s.T, 1)[0]
+	address := s.FreeAddress()
 	traefik := s.start("traefik", append([]string{
 		s.installed("servers/bin/traefik"), "--global.checknewversion=false", "--global.sendanonymoususage=false",
 		"--entrypoints.web.address=" + address, "--providers.providersthrottleduration=100ms",

@@ -45,7 +45,7 @@ func (p *pair) importArgs(format, out string) []string {
 }
 
 func (p *pair) startGateway(format string, manual int) {
-	t := p.t
+	t := p.T
 	t.Helper()
 	stdout, stderr, code := run(t, p.importArgs(format, p.output)...)
 	var report struct {
@@ -69,13 +69,13 @@ func (p *pair) withFreeAdmin(command string) string {
 	if !strings.Contains(command, " --admin 127.0.0.1:9901") {
 		return command
 	}
-	port := p.freePort()
+	port := p.FreePort()
 	moved := strings.NewReplacer("port: 9901\n", "port: "+port+"\n", "127.0.0.1:9901", "127.0.0.1:"+port)
 	files, _ := filepath.Glob(filepath.Join(p.output, "*.yaml"))
 	for _, file := range files {
 		content, err := os.ReadFile(file)
-		must(p.t, err)
-		must(p.t, os.WriteFile(file, []byte(moved.Replace(string(content))), 0o600))
+		p.Must(err)
+		p.Must(os.WriteFile(file, []byte(moved.Replace(string(content))), 0o600))
 	}
 	return moved.Replace(command)
 }
@@ -84,25 +84,23 @@ func (p *pair) withFreeAdmin(command string) string {
 func (p *pair) startBuiltin(command string) {
 	args := strings.Fields(command)
 	args[0] = region.binary
-	var err error
-	p.gateway.process, err = p.group.Start("builtin", args...)
-	must(p.t, err)
-	p.await(p.gateway, "the built-in proxy", func(context.Context) bool { return strings.Contains(p.gateway.process.Output(), " is ready: ") })
+	p.gateway.process = p.Start("builtin", args...)
+	p.Prints(p.gateway.process, 0, " is ready: ")
 }
 
 func (p *pair) startEnvoy(paths []string) {
-	t := p.t
+	t := p.T
 	program := need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
 	mustRun(t, "namespace", "create", p.namespace)
 	p.apply(p.output)
 
-	admin := "127.0.0.1:" + p.freePort()
+	admin := p.FreeAddress()
 	args := []string{"proxy", "bootstrap", p.namespace, "-n", p.namespace, "--gateway", "imported", "--admin", admin}
 	for _, path := range paths {
 		args = append(args, "--allow-path", path)
 	}
 	var err error
-	p.gateway.process, err = procs.StartEnvoy(p.group, "envoy", program, mustRun(t, args...))
+	p.gateway.process, err = procs.StartEnvoy(p.Group, "envoy", program, mustRun(t, args...))
 	must(t, err)
 	p.await(p.gateway, "Envoy", func(ctx context.Context) bool {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/ready", nil)
@@ -116,8 +114,7 @@ func (p *pair) startEnvoy(paths []string) {
 // startAuth starts the process that verifies passwords for Envoy.
 func (p *pair) startAuth() {
 	if p.engine == envoy {
-		_, err := p.group.Start("auth", region.binary, "--server", region.grpc, "auth", "--listen", "127.0.0.1:"+p.freePort())
-		must(p.t, err)
+		p.Start("auth", region.binary, "--server", region.grpc, "auth", "--listen", p.FreeAddress())
 	}
 }
 
@@ -125,11 +122,11 @@ func (p *pair) startAuth() {
 func (p *pair) apply(path string) {
 	switch {
 	case p.engine == envoy:
-		mustRun(p.t, "apply", "-n", p.namespace, "-f", path)
+		mustRun(p.T, "apply", "-n", p.namespace, "-f", path)
 	case filepath.Ext(path) == ".yaml":
-		must(p.t, os.Rename(path, filepath.Join(p.output, filepath.Base(path))))
+		p.Must(os.Rename(path, filepath.Join(p.output, filepath.Base(path))))
 	default:
-		must(p.t, os.Rename(p.output, path+".previous"))
-		must(p.t, os.Rename(path, p.output))
+		p.Must(os.Rename(p.output, path+".previous"))
+		p.Must(os.Rename(path, p.output))
 	}
 }

@@ -100,8 +100,8 @@ func (p *pair) ordinaryTraffic() {
 		request{want: observation{"backend": "B1", "user": ""}})
 	p.cases("a custom method", request{method: "LIST", want: observation{"backend": "B1", "method": "LIST"}})
 	// It would pass a rule that denies DELETE.
-	if got := p.gateway.observe(p.t.Context(), request{path: "/kept", method: "delete"}); got["status"] != "400" {
-		p.t.Errorf("a method in lower case: %v", got)
+	if got := p.gateway.observe(p.Context(), request{path: "/kept", method: "delete"}); got["status"] != "400" {
+		p.Errorf("a method in lower case: %v", got)
 	}
 	p.cases("204 with a length", byEngine(p.engine,
 		request{headers: []string{"Echo-Raw: Content-Length: 2"}, differs: []difference{{"status", "204", "502", "status 204"}}},

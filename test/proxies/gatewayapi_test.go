@@ -7,7 +7,7 @@ import (
 
 // awaitGateway repeats a request until the gateway produces its wanted values.
 func (p *pair) awaitGateway(r request) {
-	p.t.Helper()
+	p.Helper()
 	p.await(p.gateway, r.String(), func(ctx context.Context) bool {
 		seen := p.gateway.observe(ctx, r)
 		for key, want := range r.want {

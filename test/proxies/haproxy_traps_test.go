@@ -118,7 +118,7 @@ func testHAProxyTraps(t *testing.T, e engine) {
 		request{want: observation{"response.x-frame-options": "DENY"}})
 	t.Run("07_ChecksNeedCheckAndPassOnRedirects", func(t *testing.T) {
 		sub := *p
-		sub.t = t
+		sub.T = t
 		p.backends["B4"].health.Store(http.StatusInternalServerError)
 		sub.eventually(request{path: "/checked", want: refused("503")})
 		sub.compare(request{path: "/unchecked", want: at("B4")})

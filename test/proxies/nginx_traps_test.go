@@ -8,9 +8,9 @@ import (
 
 // cases compares some requests in a subtest, so that several cases can share the proxies.
 func (p *pair) cases(name string, requests ...request) {
-	p.t.Run(name, func(t *testing.T) {
+	p.Run(name, func(t *testing.T) {
 		sub := *p
-		sub.t = t
+		sub.T = t
 		sub.compare(requests...)
 	})
 }
@@ -202,7 +202,7 @@ func nginxRefusalTraps(p *pair) {
 		},
 	)
 	// The gateway adds X-RateLimit headers that depend on the time, so only the statuses are compared.
-	p.t.Run("12_LimitReqAdmitsTheBurstAndOneMore", func(t *testing.T) {
+	p.Run("12_LimitReqAdmitsTheBurstAndOneMore", func(t *testing.T) {
 		statuses := func(s *side, paths ...string) string {
 			for i, path := range paths {
 				paths[i] = s.observe(t.Context(), request{host: "limits.test", path: path})["status"]

@@ -196,9 +196,9 @@ func lostEffects(all []observation, old, gateway observation) (lost []string) {
 }
 
 func (p *pair) restartOld(format, config string) {
-	must(p.t, p.old.process.Kill())
-	p.old.writeFile(p.t, configName, config)
-	p.startOld(format, need.Program(p.t, "tools/install.sh --all", format, "/usr/sbin/"+format))
+	p.Must(p.old.process.Kill())
+	p.old.writeFile(p.T, configName, config)
+	p.startOld(format, need.Program(p.T, "tools/install.sh --all", format, "/usr/sbin/"+format))
 	p.await(p.old, "its ports", func(ctx context.Context) bool {
 		return accepts(ctx, p.old.values["@P1@"]) && accepts(ctx, p.old.values["@P2@"])
 	})

@@ -8,11 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"supercluster/test/shell"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testca"
@@ -36,14 +36,18 @@ type scenario struct {
 
 // pair is the old proxy and the gateway with the import of its configuration.
 type pair struct {
-	t            *testing.T
+	shell.Shell
 	engine       engine
-	group        *procs.Group
 	namespace    string
 	old, gateway *side
 	backends     map[string]*backend // by placeholder, without the @ signs
 	// report is the JSON report of the import, and output the directory with its files.
 	report, output string
+}
+
+// newShell returns a shell whose programs inherit the environment.
+func newShell(t *testing.T, group *procs.Group) shell.Shell {
+	return shell.Shell{T: t, Group: group, Patience: patience}
 }
 
 // side is one of the two proxies.
@@ -97,8 +101,9 @@ func (e engine) prepare(t *testing.T, s scenario) *pair {
 	useRegion(t)
 	group := procs.GroupFor(t)
 	p := &pair{
-		t: t, engine: e, group: group, namespace: fmt.Sprint("case-", namespaces.Add(1)), backends: map[string]*backend{},
-		old: &side{values: map[string]string{}}, gateway: &side{values: map[string]string{}}, output: filepath.Join(group.Dir, "out"),
+		Shell: newShell(t, group), engine: e, namespace: fmt.Sprint("case-", namespaces.Add(1)),
+		backends: map[string]*backend{},
+		old:      &side{values: map[string]string{}}, gateway: &side{values: map[string]string{}}, output: filepath.Join(group.Dir, "out"),
 	}
 	certificate := testca.New().Issue(testca.Names("*.test", "localhost", "127.0.0.1"))
 	p.allocate(s, certificate)
@@ -118,25 +123,19 @@ func (p *pair) allocate(s scenario, certificate tls.Certificate) {
 		if _, ok := p.old.values[name]; ok || name == "@DIR@" {
 			continue
 		}
-		old := p.freePort()
+		old := p.FreePort()
 		p.old.values[name], p.gateway.values[name] = old, old
 		switch key := strings.Trim(name, "@"); key[0] {
 		case 'P':
-			p.gateway.values[name] = p.freePort()
+			p.gateway.values[name] = p.FreePort()
 		case 'B':
-			p.backends[key] = startBackend(p.t, key, "tcp", "127.0.0.1:"+old, certificate)
+			p.backends[key] = startBackend(p.T, key, "tcp", "127.0.0.1:"+old, certificate)
 		case 'S':
-			path := filepath.Join(p.group.Dir, "backend.sock")
+			path := p.Path("backend.sock")
 			p.old.values[name], p.gateway.values[name] = path, path
-			p.backends[key] = startBackend(p.t, key, "unix", path, certificate)
+			p.backends[key] = startBackend(p.T, key, "unix", path, certificate)
 		}
 	}
-}
-
-func (p *pair) freePort() string {
-	ports, err := procs.FreePorts(1)
-	must(p.t, err)
-	return strconv.Itoa(ports[0])
 }
 
 const configName = "proxy.conf"
@@ -172,7 +171,7 @@ var (
 func (p *pair) startOld(format, proxy string) {
 	args := []string{proxy, "-db", "-f", p.old.path(configName)}
 	if format == "nginx" {
-		config := p.old.readFile(p.t, configName)
+		config := p.old.readFile(p.T, configName)
 		if !eventsBlock.MatchString(config) {
 			config = "events {}\nhttp {\n" + config + "\n}\n"
 		}
@@ -181,12 +180,10 @@ func (p *pair) startOld(format, proxy string) {
 		for _, name := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 			private += " " + name + "_temp_path @DIR@/" + name + ";"
 		}
-		p.old.writeFile(p.t, "main.conf", httpBlock.ReplaceAllLiteralString(config, private))
+		p.old.writeFile(p.T, "main.conf", httpBlock.ReplaceAllLiteralString(config, private))
 		args = []string{proxy, "-e", "stderr", "-c", p.old.path("main.conf"), "-g", "daemon off; master_process off; pid " + p.old.path("pid") + ";"}
 	}
-	var err error
-	p.old.process, err = p.group.Start(format, args...)
-	must(p.t, err)
+	p.old.process = p.Start(format, args...)
 }
 
 func accepts(ctx context.Context, port string) bool {
@@ -195,21 +192,21 @@ func accepts(ctx context.Context, port string) bool {
 }
 
 func (p *pair) await(s *side, what string, ready func(context.Context) bool) {
-	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	p.Helper()
+	ctx, cancel := context.WithTimeout(p.Context(), patience)
 	defer cancel()
-	must(p.t, procs.WaitUntil(ctx, what, ready, s.process))
+	p.Must(procs.WaitUntil(ctx, what, ready, s.process))
 }
 
 // explain logs the imported files and the logs of the proxies after a failure.
 func (p *pair) explain() {
-	if !p.t.Failed() {
+	if !p.Failed() {
 		return
 	}
 	files, _ := filepath.Glob(filepath.Join(p.output, "*"))
 	for _, file := range files {
 		content, _ := os.ReadFile(file)
-		p.t.Logf("%s:\n%s", filepath.Base(file), p.gateway.mask(string(content)))
+		p.Logf("%s:\n%s", filepath.Base(file), p.gateway.mask(string(content)))
 	}
-	p.t.Logf("old proxy:\n%s\ngateway:\n%s", p.old.process.Tail(), p.gateway.process.Tail())
+	p.Logf("old proxy:\n%s\ngateway:\n%s", p.old.process.Tail(), p.gateway.process.Tail())
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -173,8 +172,8 @@ type peerConfig struct {
 
 // startPeer starts nginx, haproxy or builtin, and returns a stage for each exchange.
 func startPeer(t *testing.T, program, config string, exchanges []exchange) (stages []*stage) {
-	p := &pair{t: t, group: procs.GroupFor(t), old: &side{values: map[string]string{}}}
-	ca, c := testca.New(), peerConfig{Plain: p.freePort(), TLS: p.freePort()}
+	p := &pair{Shell: newShell(t, procs.GroupFor(t)), old: &side{values: map[string]string{}}}
+	ca, c := testca.New(), peerConfig{Plain: p.FreePort(), TLS: p.FreePort()}
 	for n, e := range exchanges {
 		route := peerRoute{settings: e.settings, Name: fmt.Sprint("case-", n), Protocol: e.back, Port: c.TLS}
 		s := newStage(t, e, route.Name+".test", ca.Pool())
@@ -184,7 +183,7 @@ func startPeer(t *testing.T, program, config string, exchanges []exchange) (stag
 		case overHTTP1:
 			route.Port = c.Plain
 		case overTCP:
-			route.Port, routes = p.freePort(), &c.TCP
+			route.Port, routes = p.FreePort(), &c.TCP
 		default:
 		}
 		s.connectTo(route.Port)
@@ -192,15 +191,13 @@ func startPeer(t *testing.T, program, config string, exchanges []exchange) (stag
 	}
 	var text strings.Builder
 	must(t, template.Must(template.New(program).Parse(config)).Execute(&text, c))
-	p.old.write(t, p.group.Dir, scenario{config: text.String()}, ca.Issue(testca.Names("*.test", "127.0.0.1")))
+	p.old.write(t, p.Group.Dir, scenario{config: text.String()}, ca.Issue(testca.Names("*.test", "127.0.0.1")))
 	ready := func(ctx context.Context) bool { return accepts(ctx, c.Plain) }
 	if program == string(builtin) {
 		binary := need.Program(t, "make build", cmp.Or(os.Getenv("SUPERCLUSTER_BINARY"), "../../bin/supercluster"))
-		file := filepath.Join(p.group.Dir, "lb.yaml")
+		file := p.Path("lb.yaml")
 		must(t, os.Rename(p.old.path(configName), file))
-		var err error
-		p.old.process, err = p.group.Start(program, binary, "proxy", "run", "peers-"+c.Plain, "--gateway", "edge", "-f", file)
-		must(t, err)
+		p.old.process = p.Start(program, binary, "proxy", "run", "peers-"+c.Plain, "--gateway", "edge", "-f", file)
 		ready = func(context.Context) bool { return strings.Contains(p.old.process.Output(), " is ready: ") }
 	} else {
 		p.startOld(program, need.Program(t, "tools/install.sh --all", program, "/usr/sbin/"+program))

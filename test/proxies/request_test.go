@@ -114,21 +114,21 @@ func (s *side) observe(ctx context.Context, r request) observation {
 
 // compare sends the requests to both proxies, in order, and reports every unexpected value.
 func (p *pair) compare(requests ...request) {
-	p.t.Helper()
+	p.Helper()
 	for _, r := range requests {
 		if len(r.want)+len(r.differs) == 0 {
-			p.t.Fatalf("%v: the request expects nothing", r)
+			p.Fatalf("%v: the request expects nothing", r)
 		}
-		old, gateway := p.old.observe(p.t.Context(), r), p.gateway.observe(p.t.Context(), r)
+		old, gateway := p.old.observe(p.Context(), r), p.gateway.observe(p.Context(), r)
 		for _, problem := range p.problems(r, old, gateway) {
-			p.t.Errorf("%v: %s", r, problem)
+			p.Errorf("%v: %s", r, problem)
 		}
 	}
 }
 
 // eventually repeats a request until both proxies produce its wanted values, as after a health check.
 func (p *pair) eventually(r request) {
-	p.t.Helper()
+	p.Helper()
 	for _, s := range []*side{p.old, p.gateway} {
 		p.await(s, fmt.Sprint(r, " ", r.want), func(ctx context.Context) bool {
 			seen := s.observe(ctx, r)
@@ -175,7 +175,7 @@ func (p *pair) states(text string) bool {
 		}
 		Notes []string `json:"default_differences"`
 	}
-	must(p.t, json.Unmarshal([]byte(p.report), &report))
+	p.Must(json.Unmarshal([]byte(p.report), &report))
 	for _, d := range report.Directives {
 		if d.Verdict == "converted_with_difference" || d.Verdict == "manual" {
 			report.Notes = append(report.Notes, d.Notes...)

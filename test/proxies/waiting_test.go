@@ -19,21 +19,21 @@ const quiet = 200 * time.Millisecond
 // requests wait in the same way. The report must then have a note.
 func (p *pair) onEachSide(name, note string, test func(p *pair, s *side, exact bool)) {
 	for i, s := range []*side{p.old, p.gateway} {
-		p.t.Run(name+[]string{"/old", "/gateway"}[i], func(t *testing.T) {
+		p.Run(name+[]string{"/old", "/gateway"}[i], func(t *testing.T) {
 			sub := *p
-			sub.t = t
+			sub.T = t
 			test(&sub, s, s == p.old || p.engine == builtin)
 		})
 	}
 	if p.states(note) != (p.engine == envoy) {
-		p.t.Errorf("%s: only the report for Envoy must contain %q", name, note)
+		p.Errorf("%s: only the report for Envoy must contain %q", name, note)
 	}
 }
 
 // send sends a request in the background.
 func (p *pair) send(s *side, r request) <-chan observation {
 	done := make(chan observation, 1)
-	go func() { done <- s.observe(p.t.Context(), r) }()
+	go func() { done <- s.observe(p.Context(), r) }()
 	return done
 }
 
@@ -56,9 +56,9 @@ func (p *pair) occupy(s *side, r request, name string) (release func()) {
 }
 
 func (p *pair) expect(seen observation, key, want string) {
-	p.t.Helper()
+	p.Helper()
 	if seen[key] != want {
-		p.t.Errorf("%s is %q, want %q: %v", key, seen[key], want, seen)
+		p.Errorf("%s is %q, want %q: %v", key, seen[key], want, seen)
 	}
 }
 
@@ -68,7 +68,7 @@ func (p *pair) expectQueue(s *side, r request) {
 	second := p.send(s, r)
 	select {
 	case seen := <-second:
-		p.t.Errorf("the second request does not wait: %v", seen)
+		p.Errorf("the second request does not wait: %v", seen)
 		release()
 	case <-time.After(quiet):
 		release()
@@ -79,30 +79,30 @@ func (p *pair) expectQueue(s *side, r request) {
 // expectBusy checks the status of a second request while the first one is in flight.
 func (p *pair) expectBusy(s *side, r request, status string) {
 	defer p.occupy(s, r, "B1")()
-	p.expect(s.observe(p.t.Context(), r), "status", status)
+	p.expect(s.observe(p.Context(), r), "status", status)
 }
 
 // expectBuffering checks whether B1 sees a request before the second half of its body is sent.
 func (p *pair) expectBuffering(s *side, path string, buffers bool) {
-	conn, err := s.dial(p.t.Context(), request{})
-	must(p.t, err)
+	conn, err := s.dial(p.Context(), request{})
+	p.Must(err)
 	defer func() { _ = conn.Close() }()
 	before := p.backends["B1"].begun.Load()
 	begun := func() bool { return p.backends["B1"].begun.Load() > before }
 	_, err = io.WriteString(conn, "POST "+path+" HTTP/1.1\r\nHost: a.test\r\nContent-Length: 6\r\n\r\nabc")
-	must(p.t, err)
+	p.Must(err)
 	if !buffers {
 		p.await(s, "the start of the request for "+path, func(context.Context) bool { return begun() })
 	} else if wait.Until(quiet, 5*time.Millisecond, begun) {
-		p.t.Errorf("%s: the backend has received an incomplete request", path)
+		p.Errorf("%s: the backend has received an incomplete request", path)
 	}
 	_, err = io.WriteString(conn, "def")
-	must(p.t, err)
+	p.Must(err)
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	must(p.t, err)
-	must(p.t, res.Body.Close())
+	p.Must(err)
+	p.Must(res.Body.Close())
 	if !strings.Contains(res.Header.Get("X-Echo"), `"size":"6"`) {
-		p.t.Errorf("%s: status %d with %v", path, res.StatusCode, res.Header)
+		p.Errorf("%s: status %d with %v", path, res.StatusCode, res.Header)
 	}
 }
 
@@ -113,7 +113,7 @@ func (p *pair) expectPace(s *side, path string, interval time.Duration, prompt, 
 	const excess, clockError = 4, 50 * time.Millisecond
 	began, done := time.Now(), make(chan string, prompt+delayed+excess)
 	for range cap(done) {
-		go func() { done <- s.observe(p.t.Context(), request{path: path})["status"] }()
+		go func() { done <- s.observe(p.Context(), request{path: path})["status"] }()
 	}
 	want, served, rejected := prompt, 0, 0
 	if interval <= time.Second {
@@ -127,10 +127,10 @@ func (p *pair) expectPace(s *side, path string, interval time.Duration, prompt, 
 		case "503":
 			rejected++
 		default:
-			p.t.Fatalf("%s: status %s after %d served and %d rejected requests", path, status, served, rejected)
+			p.Fatalf("%s: status %s after %d served and %d rejected requests", path, status, served, rejected)
 		}
 		if served > prompt+intervals() || rejected > excess {
-			p.t.Fatalf("%s: %d requests are served and %d rejected after %v", path, served, rejected, time.Since(began))
+			p.Fatalf("%s: %d requests are served and %d rejected after %v", path, served, rejected, time.Since(began))
 		}
 	}
 }
@@ -183,14 +183,14 @@ server {
 	p.onEachSide("limit_conn", "requires Envoy 1.40", func(p *pair, s *side, _ bool) {
 		p.await(s, "status 429", func(context.Context) bool {
 			defer p.occupy(s, request{path: "/open"}, "B1")()
-			return s.observe(p.t.Context(), request{path: "/open"})["status"] == "429"
+			return s.observe(p.Context(), request{path: "/open"})["status"] == "429"
 		})
 	})
 	p.onEachSide("max_conns", "not limited for each instance", func(p *pair, s *side, _ bool) {
 		p.expectBusy(s, request{path: "/single"}, map[*side]string{p.old: "502", p.gateway: byEngine(e, "200", "503")}[s])
 		p.await(s, "the free instance", func(ctx context.Context) bool { return s.observe(ctx, request{path: "/single"})["status"] == "200" })
 		defer p.occupy(s, request{path: "/spare"}, "B1")()
-		p.expect(s.observe(p.t.Context(), request{path: "/spare"}), "backend", map[*side]string{p.old: "B2", p.gateway: byEngine(e, "B1", "")}[s])
+		p.expect(s.observe(p.Context(), request{path: "/spare"}), "backend", map[*side]string{p.old: "B2", p.gateway: byEngine(e, "B1", "")}[s])
 	})
 }
 
@@ -262,7 +262,7 @@ func testHAProxyWaiting(t *testing.T, e engine) {
 		release := p.occupy(s, r, "B1")
 		all := []<-chan observation{p.send(s, r), p.send(s, r), p.send(s, r)}
 		if exact && wait.Until(quiet, 5*time.Millisecond, func() bool { return len(all[0])+len(all[1])+len(all[2]) > 0 }) {
-			p.t.Error("a request does not wait")
+			p.Error("a request does not wait")
 		}
 		release()
 		for _, done := range all {

@@ -28,29 +28,29 @@ type probe struct {
 // serve starts a backend and an Envoy in a region, and keeps probing the routes.
 func (r *rig) serve(region string) {
 	backend := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	r.t.Cleanup(backend.Close)
+	r.Cleanup(backend.Close)
 	_, port, err := net.SplitHostPort(backend.Listener.Addr().String())
-	r.check(err)
-	p := &probe{region: region, address: r.freeAddress(), client: &http.Client{Transport: &http.Transport{}, Timeout: patience}}
+	r.Must(err)
+	p := &probe{region: region, address: r.FreeAddress(), client: &http.Client{Transport: &http.Transport{}, Timeout: patience}}
 	r.sh(region, fmt.Sprintf(`supercluster service register web --address 127.0.0.1 --port %s
 supercluster proxy bootstrap edge-1 --listen %s --admin %s --proxy-cert tls/edge.pem --proxy-key tls/edge.key > envoy-%s.yaml`,
-		port, p.address, r.freeAddress(), region))
-	bootstrap, err := os.ReadFile(r.path("envoy-" + region + ".yaml"))
-	r.check(err)
-	_, err = procs.StartEnvoy(r.group, "envoy-"+region, r.envoy, bootstrap)
-	r.check(err)
-	r.eventually(func() error { return p.get("/open", http.StatusOK) })
+		port, p.address, r.FreeAddress(), region))
+	bootstrap, err := os.ReadFile(r.Path("envoy-" + region + ".yaml"))
+	r.Must(err)
+	_, err = procs.StartEnvoy(r.Group, "envoy-"+region, r.envoy, bootstrap)
+	r.Must(err)
+	r.Eventually(func() error { return p.get("/open", http.StatusOK) })
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer p.client.CloseIdleConnections()
-		for lifecycle.Sleep(r.t.Context(), 10*time.Millisecond) {
+		for lifecycle.Sleep(r.Context(), 10*time.Millisecond) {
 			if err := errors.Join(p.get("/open", http.StatusOK), p.get("/protected", http.StatusForbidden)); err != nil {
 				p.failure.CompareAndSwap(nil, &err)
 			}
 			p.rounds.Add(1)
 		}
 	})
-	r.t.Cleanup(running.Wait)
+	r.Cleanup(running.Wait)
 	r.probes = append(r.probes, p)
 }
 
@@ -74,7 +74,7 @@ func (p *probe) get(path string, want int) error {
 // awaitProxies waits until each Envoy is connected. One that is not keeps its last configuration,
 // and so would not reveal a wrong one.
 func (r *rig) awaitProxies() {
-	r.t.Helper()
+	r.Helper()
 	for _, p := range r.probes {
 		r.await(p.region, "proxy status edge-1", "")
 	}
@@ -83,17 +83,17 @@ func (r *rig) awaitProxies() {
 
 // checkRoutes waits for further requests to each Envoy, and fails if any response so far was wrong.
 func (r *rig) checkRoutes() {
-	r.t.Helper()
+	r.Helper()
 	for _, p := range r.probes {
 		goal := p.rounds.Load() + 5
-		r.eventually(func() error {
+		r.Eventually(func() error {
 			if p.rounds.Load() < goal {
 				return fmt.Errorf("the proxy in %s does not respond", p.region)
 			}
 			return nil
 		})
 		if err := p.failure.Load(); err != nil {
-			r.t.Fatal(*err)
+			r.Fatal(*err)
 		}
 	}
 }

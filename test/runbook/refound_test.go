@@ -3,9 +3,6 @@
 package runbook
 
 import (
-	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"os"
 	"strings"
@@ -20,32 +17,14 @@ const refounding = "founding it again"
 
 // deployHost starts a region that hosts the group.
 func (r *rig) deployHost(name string, nodes int, withTLS bool) *procs.Region {
-	r.sh("", fmt.Sprintf("supercluster region init --name %s --out identity-%[1]s", name))
-	place := procs.Place{
-		Name: name, Identity: r.path("identity-" + name),
-		Federation: func(int) (string, string, error) {
-			address := r.freeAddress()
-			return address, address, nil
-		},
-		Settings: map[string]any{"federation": map[string]any{"host-group": true}},
-	}
+	place := procs.Place{Name: name, Settings: map[string]any{"federation": map[string]any{"host-group": true}}}
 	credentials := ""
 	if withTLS {
-		ops, err := tls.LoadX509KeyPair(r.path("tls/ops.pem"), r.path("tls/ops.key"))
-		r.check(err)
-		ca, err := os.ReadFile(r.path("tls/ca.pem"))
-		r.check(err)
-		place.TLS = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{ops}, MinVersion: tls.VersionTLS13}
-		place.TLS.RootCAs.AppendCertsFromPEM(ca)
-		place.Settings["tls"] = map[string]string{"cert": r.path("tls/n1.pem"), "key": r.path("tls/n1.key"), "client-ca": r.path("tls/ca.pem")}
+		place = r.withTLS(place)
 		place.Settings["operators"] = []string{"ops"}
 		credentials = "--ca $PWD/tls/ca.pem --cert $PWD/tls/ops.pem --key $PWD/tls/ops.key"
 	}
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
-	defer cancel()
-	region, err := r.group.StartRegionAt(ctx, r.binary, nodes, place)
-	r.check(err)
-	r.regions[name] = region
+	region := r.startRegion(nodes, place)
 	r.sh("", fmt.Sprintf("supercluster context add %s --server %s %s", name, strings.Join(region.GRPC, ","), credentials))
 	r.await(name, "status -o json", fmt.Sprintf(`"feature_level": *%d`, record.FeatureLevel))
 	return region
@@ -59,16 +38,16 @@ func (r *rig) initAccess(name string) {
 func (r *rig) wipe(region *procs.Region, nodes ...int) {
 	for _, i := range nodes {
 		if !region.Servers[i].Exited() {
-			r.check(region.Servers[i].Kill())
+			r.Must(region.Servers[i].Kill())
 		}
-		r.check(os.RemoveAll(region.Folders[i]))
-		r.check(region.Restart(i))
+		r.Must(os.RemoveAll(region.Folders[i]))
+		r.Must(region.Restart(i))
 	}
 }
 
 func (r *rig) logs(p *procs.Process, text string) {
-	r.t.Helper()
-	r.eventually(func() error {
+	r.Helper()
+	r.Eventually(func() error {
 		if !strings.Contains(p.Output(), text) {
 			return fmt.Errorf("the log lacks %q:\n%s", text, p.Tail())
 		}
@@ -77,7 +56,7 @@ func (r *rig) logs(p *procs.Process, text string) {
 }
 
 func (r *rig) awaitGroup(regions ...string) {
-	r.t.Helper()
+	r.Helper()
 	for _, name := range regions {
 		r.await(name, "federation status -o json", `"survives_loss": *true`)
 	}
@@ -85,17 +64,17 @@ func (r *rig) awaitGroup(regions ...string) {
 
 // hasRejoined checks that a region shares its keys with us, and that no credential has gained from the loss.
 func (r *rig) hasRejoined(name string) {
-	r.t.Helper()
+	r.Helper()
 	began := time.Now()
 	r.await(name, "kv put from/"+name+" shared", "")
-	r.t.Logf("%s accepted a write after %v", name, time.Since(began))
+	r.Logf("%s accepted a write after %v", name, time.Since(began))
 	r.want(r.sh("us", "supercluster kv get from/"+name), "^shared")
 	r.want(r.sh(name, "supercluster kv get leader"), "^us")
 	for _, credential := range []string{"", "--token-file " + name + ".token", "--cert tls/edge.pem --key tls/edge.key"} {
 		const withoutContexts = "HOME=$PWD/nobody supercluster kv get leader --ca tls/ca.pem --server "
 		out, err := r.try("", withoutContexts+r.regions[name].GRPC[0]+" "+credential)
 		if err == nil {
-			r.t.Errorf("%s served a key with the credential %q: %s", name, credential, out)
+			r.Errorf("%s served a key with the credential %q: %s", name, credential, out)
 		}
 		r.want(out, "token|certificate|denied")
 	}
@@ -122,7 +101,7 @@ func TestRefound_RegionsOfAGroup(t *testing.T) {
 	r.logs(eu.Servers[0], "exists and has already seen node")
 
 	// Two wait for the third, which may have its disk.
-	r.check(eu.Servers[2].Kill())
+	r.Must(eu.Servers[2].Kill())
 	r.wipe(eu, 1, 0)
 	r.logs(eu.Servers[0], `node \"n3\" has not confirmed`)
 	if out := eu.Servers[0].Output() + eu.Servers[1].Output(); strings.Contains(out, refounding) {
@@ -155,7 +134,7 @@ func TestRefound_NotWithoutAllVoters(t *testing.T) {
 	r.await("eu", "namespace federate default --home us --survive region", "")
 	r.awaitGroup("eu", "us", "ap")
 	r.crash("eu")
-	r.check(os.RemoveAll(eu.Folders[0]))
-	r.check(eu.RestartAs(0, r.binary, "SUPERCLUSTER_MEMBERS=n1="+eu.Listen[0]["raft"]))
+	r.Must(os.RemoveAll(eu.Folders[0]))
+	r.Must(eu.RestartAs(0, r.binary, "SUPERCLUSTER_MEMBERS=n1="+eu.Listen[0]["raft"]))
 	r.logs(eu.Servers[0], "the region had the voters [n1 n2 n3]")
 }

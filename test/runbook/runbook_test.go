@@ -65,7 +65,7 @@ supercluster secret put db/main password=first --regions us`)
 
 // converge waits until the regions have everything of their peers.
 func (r *rig) converge(regions ...string) {
-	r.t.Helper()
+	r.Helper()
 	for _, name := range regions {
 		r.await(name, "federation verify", "")
 	}
@@ -73,14 +73,14 @@ func (r *rig) converge(regions ...string) {
 }
 
 func (r *rig) awaitValue(name, value string, regions ...string) {
-	r.t.Helper()
+	r.Helper()
 	for _, region := range regions {
 		r.await(region, "config get "+name, "^"+value+"$")
 	}
 }
 
 func (r *rig) awaitHome(home string, regions ...string) {
-	r.t.Helper()
+	r.Helper()
 	for _, region := range regions {
 		r.await(region, "placement ls", fmt.Sprintf(`\(all\) +%s .*\n.*team/ +%[1]s `, home))
 	}
@@ -102,7 +102,7 @@ func (r *rig) acceptLoss() {
 	r.sh("eu", "supercluster config put app/limit newer")
 	r.awaitValue("app/limit", "newer", "us", "ap")
 	r.crash("eu", "us", "ap")
-	r.check(r.regions["eu"].Erase())
+	r.Must(r.regions["eu"].Erase())
 	r.sh("", "supercluster backup restore before-the-policy --config "+r.regions["eu"].Configs[0])
 	r.start("eu")
 	r.await("eu", "federation status", "has not responded")
@@ -119,8 +119,8 @@ func (r *rig) acceptLoss() {
 // rebuild starts eu without data, on a new address.
 func (r *rig) rebuild() {
 	r.crash("eu")
-	r.check(r.regions["eu"].Erase())
-	r.check(r.regions["eu"].Readdress())
+	r.Must(r.regions["eu"].Erase())
+	r.Must(r.regions["eu"].Readdress())
 	r.start("eu")
 	r.setUpAccess("eu")
 	r.next("Rebuild a region without a backup", "eu")
@@ -182,7 +182,7 @@ func (r *rig) addRegion() {
 	}
 	r.next(heading, "sa")
 	if status := r.next(heading, "sa"); regexp.MustCompile(`(?m)^region \S+, `).MatchString(status) {
-		r.t.Errorf("the new region has disagreements:\n%s", status)
+		r.Errorf("the new region has disagreements:\n%s", status)
 	}
 	r.awaitValue("team/size", "old", "sa")
 	r.serve("sa")

@@ -23,7 +23,7 @@ func TestSharedAccess_SurvivesItsOrigin(t *testing.T) {
 	expect := func(region, token, want string) {
 		t.Helper()
 		for _, server := range r.regions[region].GRPC {
-			r.eventually(func() error {
+			r.Eventually(func() error {
 				_, err := r.try("", "HOME=$PWD/nobody supercluster config list --ca tls/ca.pem --server "+server+
 					" --token-file "+token+".token > out 2>&1 && echo allowed > out; grep '"+want+"' out")
 				return err

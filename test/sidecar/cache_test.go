@@ -13,7 +13,7 @@ import (
 // offline returns the arguments of a command with a server that refuses connections.
 func (u *user) offline(args ...string) []string {
 	ports, err := procs.FreePorts(1)
-	u.must(err)
+	u.Must(err)
 	return slices.Concat([]string{"--server", fmt.Sprint("127.0.0.1:", ports[0]), "--timeout", "500ms"}, args)
 }
 
@@ -46,7 +46,7 @@ func TestRun_CachesOnlyUsableValues(t *testing.T) {
 
 func TestAgent_CachesOnlyUsableValues(t *testing.T) {
 	u := newUser(t)
-	u.write("agent.yaml", `templates:
+	u.Write("agent.yaml", `templates:
   - {contents: '{{(config "db").host}} {{key "v"}}', destination: a, check: '! grep -q bad "$CANDIDATE"'}
   - {contents: '{{key "v"}}', destination: b}`)
 	once := []string{"agent", "--once", "--cache-file", "cache", "--config", "agent.yaml"}
@@ -57,9 +57,10 @@ func TestAgent_CachesOnlyUsableValues(t *testing.T) {
 	for _, value := range []string{`{"hots": "h"}`, `{"host": "bad"}`} {
 		u.putAs(pb.Format_FORMAT_JSON, "db", value)
 		u.expect(2, "a was not updated", once...)
-		u.write("a", "")
-		if u.expect(0, "cache file", u.offline(once...)...); u.read("a") != "h 2" || u.read("b") != "2" {
-			t.Errorf("after %s, the files are %q and %q", value, u.read("a"), u.read("b"))
+		u.Write("a", "")
+		u.expect(0, "cache file", u.offline(once...)...)
+		if u.Read("a") != "h 2" || u.Read("b") != "2" {
+			t.Errorf("after %s, the files are %q and %q", value, u.Read("a"), u.Read("b"))
 		}
 	}
 }
@@ -68,13 +69,13 @@ func TestRun_KeepsAFileThatIsNoCache(t *testing.T) {
 	u := newUser(t)
 	run := []string{"run", "--cache-file", "cache", "--env", "V=v", "sh", "-c", `echo "[$V]"`}
 	u.put("v", "1")
-	u.write("cache", "precious: data\n")
+	u.Write("cache", "precious: data\n")
 	u.expect(0, "is not a cache file", run...)
-	if u.read("cache") != "precious: data\n" {
-		t.Errorf("the file was replaced by %q", u.read("cache"))
+	if u.Read("cache") != "precious: data\n" {
+		t.Errorf("the file was replaced by %q", u.Read("cache"))
 	}
 	for _, damaged := range []string{"superclu", string(make([]byte, 64))} {
-		u.write("cache", damaged)
+		u.Write("cache", damaged)
 		u.expect(0, "[1]", run...)
 		u.expect(0, "[1]", u.offline(run...)...)
 	}

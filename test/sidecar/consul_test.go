@@ -37,20 +37,20 @@ func TestConsulAgent_ServerRestart(t *testing.T) {
 	t.Parallel()
 	const ttl = 4 * time.Second
 	group := procs.GroupFor(t)
-	region, err := group.StartRegion(t.Context(), binary, 1)
+	region, err := startRegion(t.Context(), group)
 	if err != nil {
 		t.Fatal(err)
 	}
 	u := newUserOf(t, region.Leader)
 	ports, err := procs.FreePorts(1)
-	u.must(err)
+	u.Must(err)
 	address := "127.0.0.1:" + strconv.Itoa(ports[0])
 	call := func(method, path, body, want string) {
 		t.Helper()
 		u.until(want+" in "+path, func() bool { return strings.Contains(consulCall(method, "http://"+address+path, body), want) })
 	}
-	u.write("web.hcl", `service { name = "web", port = 80 }`)
-	u.write("agent.yaml", "consul: {node: host-1, data_dir: data, config_files: web.hcl, dns: 'off'}\n"+
+	u.Write("web.hcl", `service { name = "web", port = 80 }`)
+	u.Write("agent.yaml", "consul: {node: host-1, data_dir: data, config_files: web.hcl, dns: 'off'}\n"+
 		"templates: [{contents: '{{ range service \"web\" }}{{ .HostPort }}{{ end }}', destination: backends}]")
 	args := []string{"agent", "--config", "agent.yaml", "--http", address, "--node-ttl", ttl.String()}
 	agent := u.start(args...)
@@ -58,16 +58,16 @@ func TestConsulAgent_ServerRestart(t *testing.T) {
 	call(http.MethodPut, "/v1/session/create", `{"Name": "held"}`, "200")
 	call(http.MethodGet, "/v1/health/service/web?passing", "", "host-1")
 
-	u.must(region.Servers[0].Kill())
+	u.Must(region.Servers[0].Kill())
 	time.Sleep(ttl + time.Second) // the length of the outage
 	call(http.MethodGet, "/v1/health/service/web?passing", "", "host-1")
 	call(http.MethodPut, "/v1/agent/service/register", `{"Name": "late", "Port": 81}`, "200")
 	call(http.MethodGet, "/metrics", "", `supercluster_agent_requests_total{source="cache"} 1`)
-	u.must(region.Restart(0))
+	u.Must(region.Restart(0))
 	call(http.MethodGet, "/v1/health/service/late?passing&consistent", "", "host-1")
 	call(http.MethodGet, "/v1/session/list?consistent", "", "held")
 
-	u.write("web.hcl", `service { name = "web", port = 90 }`)
+	u.Write("web.hcl", `service { name = "web", port = 90 }`)
 	agent.signal(syscall.SIGHUP)
 	u.await("backends", "127.0.0.1:90")
 	u.expect(5, "reserved by the running agent", "agent", "--node", "host-1", "--http", "off", "--dns", "off")

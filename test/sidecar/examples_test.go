@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,16 +47,16 @@ func TestAgent_ProxyExamples(t *testing.T) {
 			p.exits(0)
 			u.served(url, "c") // the proxy does not depend on the agent
 			pid := u.pid("run/" + proxy + ".pid")
-			u.must(syscall.Kill(pid, syscall.SIGTERM))
+			u.Must(syscall.Kill(pid, syscall.SIGTERM))
 			u.until("the proxy to exit", func() bool { return !running(pid) })
 			other := u.background(u.command("sleep", "600")) // it has the ID of the proxy after a reboot
-			u.write("run/"+proxy+".pid", strconv.Itoa(other.cmd.Process.Pid)+"\n")
+			u.Write("run/"+proxy+".pid", strconv.Itoa(other.cmd.Process.Pid)+"\n")
 			u.expect(0, "", "agent", "--once", "--config", proxy+".yaml")
 			if u.served(url, "c"); !running(other.cmd.Process.Pid) {
 				t.Error("the reload command signaled another process")
 			}
-			if strings.Contains(u.read("output"), "level=ERROR") {
-				t.Errorf("the agent logged an error:\n%s", u.read("output"))
+			if strings.Contains(u.Read("output"), "level=ERROR") {
+				t.Errorf("the agent logged an error:\n%s", u.Read("output"))
 			}
 		})
 	}
@@ -79,15 +78,15 @@ func TestAgent_ProxyBackupTier(t *testing.T) {
 				{Instance: "a", Region: "dc2", Address: "127.0.0.1", Port: port(far), Share: 1, Priority: 1},
 				{Instance: "ipv6", Region: "dc2", Address: "::ffff:127.0.0.1", Port: port(far), Share: 1, Priority: 1},
 			}))
-			out, err := os.Create(filepath.Join(u.dir, "output"))
-			u.must(err)
+			out, err := os.Create(u.Path("output"))
+			u.Must(err)
 			defer out.Close()
 			a, err := agent.New(agent.Options{
-				Load: func() (agent.Config, error) { return agent.ReadConfig(filepath.Join(u.dir, proxy+".yaml")) },
-				Log:  slog.New(slog.DiscardHandler), Environ: u.env, Stdout: out, Stderr: out,
+				Load: func() (agent.Config, error) { return agent.ReadConfig(u.Path(proxy + ".yaml")) },
+				Log:  slog.New(slog.DiscardHandler), Environ: u.Env, Stdout: out, Stderr: out,
 			})
-			u.must(err)
-			u.must(a.Once(t.Context(), store))
+			u.Must(err)
+			u.Must(a.Once(t.Context(), store))
 			u.served(url, "near")
 			near.Close()
 			u.served(url, "far")
@@ -99,24 +98,24 @@ func TestAgent_ProxyBackupTier(t *testing.T) {
 func (u *user) copyExample(proxy string) string {
 	if u.command("sh", "-c", "command -v "+proxy).Run() != nil {
 		how := fmt.Sprintf("%s is not installed; install it with apt-get install %[1]s to run this test", proxy)
-		need.Missing(u.t, "%s", how)
+		need.Missing(u.T, "%s", how)
 	}
 	files, err := os.ReadDir("../../deploy/agent")
-	u.must(err)
+	u.Must(err)
 	for _, file := range files {
 		if strings.HasPrefix(file.Name(), proxy) {
 			text, err := os.ReadFile("../../deploy/agent/" + file.Name())
-			u.must(err)
-			u.write(file.Name(), string(text))
+			u.Must(err)
+			u.Write(file.Name(), string(text))
 		}
 	}
 	ports, err := procs.FreePorts(1)
-	u.must(err)
+	u.Must(err)
 	address := "127.0.0.1:" + strconv.Itoa(ports[0])
-	u.env = append(u.env, "LISTEN="+address)
-	u.t.Cleanup(func() { // after the agent has been killed
-		if pid, err := strconv.Atoi(strings.TrimSpace(u.read("run/" + proxy + ".pid"))); err == nil && pid > 1 {
-			u.must(syscall.Kill(pid, syscall.SIGTERM))
+	u.Env = append(u.Env, "LISTEN="+address)
+	u.Cleanup(func() { // after the agent has been killed
+		if pid, err := strconv.Atoi(strings.TrimSpace(u.Read("run/" + proxy + ".pid"))); err == nil && pid > 1 {
+			u.Must(syscall.Kill(pid, syscall.SIGTERM))
 			u.until("the proxy to exit", func() bool { return !running(pid) })
 		}
 	})
@@ -125,7 +124,7 @@ func (u *user) copyExample(proxy string) string {
 
 func (u *user) serve(body string) *httptest.Server {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
-	u.t.Cleanup(s.Close)
+	u.Cleanup(s.Close)
 	return s
 }
 
@@ -140,7 +139,7 @@ func (u *user) register(id string) {
 
 // served waits until a series of requests gets exactly these responses: bodies, or the codes of errors.
 func (u *user) served(url string, want ...string) {
-	u.t.Helper()
+	u.Helper()
 	c := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
 	u.until(fmt.Sprint("responses from ", want), func() bool {
 		got := map[string]bool{}

@@ -2,8 +2,6 @@ package sidecar
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"log"
 	"os"
 	"os/exec"
@@ -19,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
+	"supercluster/test/shell"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/wait"
 )
@@ -64,100 +63,81 @@ func startServer(group *procs.Group) (err error) {
 	if binary, err = filepath.Abs(binary); err != nil {
 		return err
 	}
-	key := filepath.Join(group.Dir, "secrets.key")
-	if err := os.WriteFile(key, []byte(base64.StdEncoding.EncodeToString([]byte(rand.Text() + rand.Text())[:32])), 0o600); err != nil {
-		return err
-	}
-	if err := os.Setenv("SUPERCLUSTER_SECRETS_KEY", key); err != nil { // servers inherit it, and users do not
-		return err
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	region, err := group.StartRegion(ctx, binary, 1)
+	region, err := startRegion(ctx, group)
 	if err == nil {
 		server = region.Leader
 	}
 	return err
 }
 
+// startRegion starts a server that has a key for secrets.
+func startRegion(ctx context.Context, group *procs.Group) (*procs.Region, error) {
+	return group.StartRegionAt(ctx, binary, 1, procs.Place{Secrets: true})
+}
+
 // user has a working directory and a namespace.
 type user struct {
-	t              *testing.T
-	dir, namespace string
-	env            []string
-	client         *client.Client
+	shell.Shell
+	namespace string
+	client    *client.Client
 }
 
 func newUser(t *testing.T) *user { t.Parallel(); return newUserOf(t, server) }
 
+// bareUser returns a user of the default namespace, without a client.
+func bareUser(t *testing.T, address string) *user {
+	u := &user{Shell: shell.New(t, procs.GroupFor(t), patience), namespace: "default"}
+	u.Env = append(u.Env, "PATH="+os.Getenv("PATH")+":/usr/sbin", "SC="+binary, "SUPERCLUSTER_SERVER="+address)
+	return u
+}
+
 func newUserOf(t *testing.T, address string) *user {
-	u := &user{t: t, dir: t.TempDir(), namespace: "ns" + strconv.FormatInt(namespaces.Add(1), 10)}
-	u.env = []string{
-		"GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
-		"PATH=" + os.Getenv("PATH") + ":/usr/sbin", "HOME=" + u.dir, "SC=" + binary,
-		"SUPERCLUSTER_SERVER=" + address, "SUPERCLUSTER_NAMESPACE=" + u.namespace,
-	}
+	u := bareUser(t, address)
+	u.namespace = "ns" + strconv.FormatInt(namespaces.Add(1), 10)
+	u.Env = append(u.Env, "SUPERCLUSTER_NAMESPACE="+u.namespace)
 	var err error
 	u.client, err = client.New(client.Config{Servers: []string{address}, Namespace: u.namespace, Timeout: patience})
-	u.must(err)
+	u.Must(err)
 	t.Cleanup(func() { u.client.Close() })
 	u.expect(0, "", "namespace", "create", u.namespace)
 	return u
 }
 
-func (u *user) must(err error) {
-	u.t.Helper()
-	if err != nil {
-		u.t.Fatal(err)
-	}
-}
-
-func (u *user) put(name, value string) { u.t.Helper(); u.putAs(pb.Format_FORMAT_TEXT, name, value) }
+func (u *user) put(name, value string) { u.Helper(); u.putAs(pb.Format_FORMAT_TEXT, name, value) }
 
 func (u *user) putAs(format pb.Format, name, value string) {
-	u.t.Helper()
-	_, err := u.client.PutConfig(u.t.Context(), &pb.Config{Name: name, Value: []byte(value), Format: format})
-	u.must(err)
-}
-
-func (u *user) write(name, text string) {
-	u.t.Helper()
-	u.must(os.WriteFile(filepath.Join(u.dir, name), []byte(text), 0o600))
-}
-
-func (u *user) read(name string) string {
-	text, _ := os.ReadFile(filepath.Join(u.dir, name)) // a missing file is empty
-	return string(text)
+	u.Helper()
+	_, err := u.client.PutConfig(u.Context(), &pb.Config{Name: name, Value: []byte(value), Format: format})
+	u.Must(err)
 }
 
 func (u *user) until(what string, ready func() bool) {
-	u.t.Helper()
+	u.Helper()
 	if !wait.Until(patience, 5*time.Millisecond, ready) {
-		u.t.Fatalf("timed out waiting for %s; output:\n%s", what, u.read("output"))
+		u.Fatalf("timed out waiting for %s; output:\n%s", what, u.Read("output"))
 	}
 }
 
 // await waits until a file contains a text.
 func (u *user) await(name, want string) {
-	u.t.Helper()
-	u.until(strconv.Quote(want)+" in "+name, func() bool { return strings.Contains(u.read(name), want) })
+	u.Helper()
+	u.until(strconv.Quote(want)+" in "+name, func() bool { return strings.Contains(u.Read(name), want) })
 }
 
-// command returns a command in a session of its own, so that it cannot touch the terminal of the tests.
 func (u *user) command(program string, args ...string) *exec.Cmd {
-	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Env, cmd.SysProcAttr = u.dir, u.env, &syscall.SysProcAttr{Setsid: true}
-	return cmd
+	return u.Command(context.Background(), append([]string{program}, args...)...)
 }
 
 // expect runs the binary, checks its exit code and a part of its output, and returns the output.
 func (u *user) expect(code int, want string, args ...string) string {
-	u.t.Helper()
+	u.Helper()
 	cmd := u.command(binary, args...)
 	cmd.Stdin = strings.NewReader("input")
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
-		u.t.Fatalf("%q: got %v and %q, want exit code %d and %q", args, err, out, code, want)
+		u.Fatalf("%q: got %v and %q, want exit code %d and %q", args, err, out, code, want)
 	}
 	return string(out)
 }
@@ -170,9 +150,9 @@ type process struct {
 }
 
 func (u *user) start(args ...string) *process {
-	u.t.Helper()
-	out, err := os.Create(filepath.Join(u.dir, "output"))
-	u.must(err)
+	u.Helper()
+	out, err := os.Create(u.Path("output"))
+	u.Must(err)
 	defer out.Close()
 	cmd := u.command(binary, args...)
 	cmd.Stdout, cmd.Stderr = out, out
@@ -180,14 +160,14 @@ func (u *user) start(args ...string) *process {
 }
 
 func (u *user) background(cmd *exec.Cmd) *process {
-	u.t.Helper()
-	u.must(cmd.Start())
+	u.Helper()
+	u.Must(cmd.Start())
 	p := &process{u, cmd, make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		_ = cmd.Wait() // the tests read ProcessState
 	}()
-	u.t.Cleanup(func() {
+	u.Cleanup(func() {
 		_ = cmd.Process.Kill() // it may have exited
 		<-p.done
 	})
@@ -195,29 +175,29 @@ func (u *user) background(cmd *exec.Cmd) *process {
 }
 
 func (p *process) signal(sig syscall.Signal) {
-	p.user.t.Helper()
-	p.user.must(p.cmd.Process.Signal(sig))
+	p.user.Helper()
+	p.user.Must(p.cmd.Process.Signal(sig))
 }
 
 // exits waits for an exit code. -1 means that a signal ended the process.
 func (p *process) exits(code int) {
-	p.user.t.Helper()
+	p.user.Helper()
 	select {
 	case <-p.done:
 	case <-time.After(patience):
-		p.user.t.Fatalf("it did not exit; output:\n%s", p.user.read("output"))
+		p.user.Fatalf("it did not exit; output:\n%s", p.user.Read("output"))
 	}
 	if p.cmd.ProcessState.ExitCode() != code {
-		p.user.t.Fatalf("got %v, want exit code %d; output:\n%s", p.cmd.ProcessState, code, p.user.read("output"))
+		p.user.Fatalf("got %v, want exit code %d; output:\n%s", p.cmd.ProcessState, code, p.user.Read("output"))
 	}
 }
 
 // pid returns the process ID in a file, once there is one.
 func (u *user) pid(name string) int {
-	u.t.Helper()
+	u.Helper()
 	u.await(name, "\n")
-	pid, err := strconv.Atoi(strings.TrimSpace(u.read(name)))
-	u.must(err)
+	pid, err := strconv.Atoi(strings.TrimSpace(u.Read(name)))
+	u.Must(err)
 	return pid
 }
 

@@ -5,7 +5,6 @@ package sidecar
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,14 +17,13 @@ func init() { enginePairs = append(enginePairs, engines{builtin, envoy}, engines
 
 func TestBuiltinSidecar_NotReadyWithAnExpiredCertificate(t *testing.T) {
 	t.Parallel()
-	u := &user{t: t, dir: t.TempDir(), namespace: "default"}
 	offset, err := procs.FreeDevOffset(1)
-	u.must(err)
-	u.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.dir, fmt.Sprint("SUPERCLUSTER_SERVER=127.0.0.1:", 8502+offset)}
+	u := bareUser(t, fmt.Sprint("127.0.0.1:", 8502+offset))
+	u.Must(err)
 	server := u.spawn(binary, "dev", "--data-dir", "data", "--port-offset", fmt.Sprint(offset), "--mesh-leaf-ttl", "2s")
 	u.await("output", "ready in")
-	status := u.freePort()
-	u.registerAt("web", "web-1", u.freePort(), "--sidecar-port", u.freePort())
+	status := u.FreePort()
+	u.registerAt("web", "web-1", u.FreePort(), "--sidecar-port", u.FreePort())
 	flags := "--service web --instance web-1 --data-dir saved --min-drain 0s --status-listen 127.0.0.1:" + status
 	p := u.sidecar(builtin, "web-1", "%s", flags)
 	server.signal(syscall.SIGKILL)
@@ -40,7 +38,7 @@ func TestBuiltinSidecar_NotReadyWithAnExpiredCertificate(t *testing.T) {
 // The caller counts the calls to a service without sidecars, and the callee the others.
 func TestSidecars_Report(t *testing.T) {
 	onEachPair(t, func(u *user, e engines) {
-		port, listen, app := u.freePort(), u.freePort(), u.serveHTTP(func(http.ResponseWriter, *http.Request) {})
+		port, listen, app := u.FreePort(), u.FreePort(), u.serveHTTP(func(http.ResponseWriter, *http.Request) {})
 		u.registerAt("api", "api-1", app, "--sidecar-port", port)
 		u.registerAt("legacy", "legacy-1", app)
 		u.sidecar(e.callee, "api-1", "--service api --instance api-1")

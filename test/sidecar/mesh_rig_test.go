@@ -39,34 +39,34 @@ func onEachPair(t *testing.T, test func(*user, engines)) {
 
 // sidecar starts `proxy run` with flags that are separated by spaces, and waits until it is ready.
 func (u *user) sidecar(engine, id, format string, values ...any) *process {
-	u.t.Helper()
+	u.Helper()
 	args := slices.Concat([]string{"proxy", "run", id, "--engine", engine}, strings.Fields(fmt.Sprintf(format, values...)))
 	if engine == envoy {
-		path, err := filepath.Abs(need.Program(u.t, "make tools", procs.FindEnvoy("", "../.."), "envoy"))
-		u.must(err)
+		path, err := filepath.Abs(need.Program(u.T, "make tools", procs.FindEnvoy("", "../.."), "envoy"))
+		u.Must(err)
 		args = append(args, "--envoy", path)
 	}
 	temp, err := os.MkdirTemp("", "") // t.TempDir is too long for the path of a socket
-	u.must(err)
-	u.t.Cleanup(func() { u.must(os.RemoveAll(temp)) })
+	u.Must(err)
+	u.Cleanup(func() { u.Must(os.RemoveAll(temp)) })
 	ready := "proxy " + id + " is ready"
-	before := strings.Count(u.read("output"), ready)
+	before := strings.Count(u.Read("output"), ready)
 	p := u.spawn("env", slices.Concat([]string{"TMPDIR=" + temp, binary}, args)...)
-	u.until(ready, func() bool { return strings.Count(u.read("output"), ready) > before })
+	u.until(ready, func() bool { return strings.Count(u.Read("output"), ready) > before })
 	return p
 }
 
 // serveHTTP runs an application, and returns its port.
 func (u *user) serveHTTP(handler http.HandlerFunc) string {
 	s := httptest.NewServer(handler)
-	u.t.Cleanup(s.Close)
+	u.Cleanup(s.Close)
 	return strconv.Itoa(s.Listener.Addr().(*net.TCPAddr).Port)
 }
 
 // serveEcho runs a TCP application that sends a greeting first, and returns its port.
 func (u *user) serveEcho() string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	u.must(err)
+	u.Must(err)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
@@ -77,7 +77,7 @@ func (u *user) serveEcho() string {
 			})
 		}
 	})
-	u.t.Cleanup(func() { l.Close(); running.Wait() })
+	u.Cleanup(func() { l.Close(); running.Wait() })
 	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 }
 
@@ -110,9 +110,9 @@ type session struct {
 // dialTCP returns a connection that ends with the test.
 func (u *user) dialTCP(port string) net.Conn {
 	conn, err := net.Dial("tcp", "127.0.0.1:"+port)
-	u.must(err)
-	u.t.Cleanup(func() { conn.Close() })
-	u.must(conn.SetDeadline(time.Now().Add(patience)))
+	u.Must(err)
+	u.Cleanup(func() { conn.Close() })
+	u.Must(conn.SetDeadline(time.Now().Add(patience)))
 	return conn
 }
 
@@ -122,7 +122,7 @@ func (u *user) open(port string) (session, string) {
 	if err != nil {
 		return session{}, err.Error()
 	}
-	u.t.Cleanup(func() { conn.Close() })
+	u.Cleanup(func() { conn.Close() })
 	s := session{conn, bufio.NewReader(conn)}
 	return s, s.read()
 }
@@ -152,15 +152,15 @@ func (u *user) greeting(port string) string {
 
 // matches requires a text to match a regular expression.
 func (u *user) matches(pattern, got string) {
-	u.t.Helper()
+	u.Helper()
 	if !regexp.MustCompile(pattern).MatchString(got) {
-		u.t.Fatalf("got %q, want %q; output:\n%s", got, pattern, u.read("output"))
+		u.Fatalf("got %q, want %q; output:\n%s", got, pattern, u.Read("output"))
 	}
 }
 
 // becomes waits until the result of a function matches a regular expression.
 func (u *user) becomes(pattern string, result func() string) {
-	u.t.Helper()
+	u.Helper()
 	var got string
 	want := regexp.MustCompile(pattern)
 	wait.WithBackoff(patience, func() bool { got = result(); return want.MatchString(got) })

@@ -15,11 +15,11 @@ import (
 // repeat or omit rows.
 func (u *user) connectionsTo(port string) int {
 	number, err := strconv.Atoi(port)
-	u.must(err)
+	u.Must(err)
 	row, seen := regexp.MustCompile(fmt.Sprintf(`\S+ \S+:%04X 01 `, number)), map[string]bool{}
 	for range 3 {
 		table, err := os.ReadFile("/proc/net/tcp")
-		u.must(err)
+		u.Must(err)
 		for _, ends := range row.FindAllString(string(table), -1) {
 			seen[ends] = true
 		}
@@ -35,7 +35,7 @@ func TestSidecars_ConcurrentRequests(t *testing.T) {
 	}
 	onEachPair(t, func(u *user, e engines) {
 		const clients = 20
-		port, listen := u.freePort(), u.freePort()
+		port, listen := u.FreePort(), u.FreePort()
 		var arrived atomic.Int64
 		release, responses := make(chan struct{}), make(chan string, clients)
 		u.registerAt("api", "api-1", u.serveHTTP(func(w http.ResponseWriter, r *http.Request) {
@@ -66,7 +66,7 @@ func TestSidecars_ConcurrentRequests(t *testing.T) {
 		}
 		u.until("the requests", func() bool { return arrived.Load() == clients+1 })
 		if n, shares := u.connectionsTo(port), e == (engines{builtin, builtin}); shares && n > clients/4 || !shares && n < clients {
-			u.t.Errorf("the sidecars have %d connections", n)
+			u.Errorf("the sidecars have %d connections", n)
 		}
 		before := u.connectionsTo(port)
 		for n := range int64(clients) { // a connection that fails must not take many writes with it
@@ -74,7 +74,7 @@ func TestSidecars_ConcurrentRequests(t *testing.T) {
 			u.until("the writes", func() bool { return arrived.Load() == clients+n+2 })
 		}
 		if n := u.connectionsTo(port) - before; n < clients-1 {
-			u.t.Errorf("the writes have opened %d connections", n)
+			u.Errorf("the writes have opened %d connections", n)
 		}
 		close(release)
 		for range clients {

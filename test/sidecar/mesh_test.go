@@ -27,8 +27,8 @@ func showRequest(w http.ResponseWriter, r *http.Request) {
 
 func TestSidecars_Requests(t *testing.T) {
 	onEachPair(t, func(u *user, e engines) {
-		listen, app := u.freePort(), u.serveHTTP(showRequest)
-		u.registerAt("api", "api-1", app, "--sidecar-port", u.freePort())
+		listen, app := u.FreePort(), u.serveHTTP(showRequest)
+		u.registerAt("api", "api-1", app, "--sidecar-port", u.FreePort())
 		u.registerAt("legacy", "legacy-1", app)
 		u.apply("{kind: mesh, name: api, target: {kind: service, name: api}, mtls: strict}")
 		u.sidecar(e.callee, "api-1", "--service api --instance api-1")
@@ -58,9 +58,9 @@ func TestSidecars_Requests(t *testing.T) {
 
 func TestSidecars_Upstreams(t *testing.T) {
 	onEachPair(t, func(u *user, e engines) {
-		db, late := u.freePort(), u.freePort()
+		db, late := u.FreePort(), u.FreePort()
 		u.apply("{kind: service, name: db, protocol: tcp}\n---\n{kind: mesh, name: db, target: {kind: service, name: db}, mtls: strict}")
-		u.registerAt("db", "db-1", u.serveEcho(), "--sidecar-port", u.freePort())
+		u.registerAt("db", "db-1", u.serveEcho(), "--sidecar-port", u.FreePort())
 		u.sidecar(e.callee, "db-1", "--service db --instance db-1")
 		u.sidecar(e.caller, "web-1", "--service web --upstream db=%s --upstream late=%s", db, late)
 
@@ -73,7 +73,7 @@ func TestSidecars_Upstreams(t *testing.T) {
 		u.apply("{kind: access, name: a, target: {kind: service, name: late}, allow: [{clients: [192.0.2.0/24]}]}")
 		u.becomes("EOF|reset", func() string { return u.greeting(late) })
 		u.matches("^open$", open.echo("open"))
-		u.must(open.Conn.(interface{ CloseWrite() error }).CloseWrite())
+		u.Must(open.Conn.(interface{ CloseWrite() error }).CloseWrite())
 		u.matches("^EOF$", open.read())
 	})
 }
@@ -81,7 +81,7 @@ func TestSidecars_Upstreams(t *testing.T) {
 // After SIGTERM, the application can still make the calls that its requests need.
 func TestSidecars_Drain(t *testing.T) {
 	onEachPair(t, func(u *user, e engines) {
-		port, listen, callers := u.freePort(), u.freePort(), u.freePort()
+		port, listen, callers := u.FreePort(), u.FreePort(), u.FreePort()
 		var arrived atomic.Bool
 		release, response := make(chan struct{}), make(chan string, 1)
 		u.registerAt("legacy", "legacy-1", u.serveHTTP(showRequest))
@@ -105,7 +105,7 @@ func TestSidecars_Drain(t *testing.T) {
 		u.becomes("refused", func() string { return get(port, "api") })
 		select {
 		case <-api.done:
-			u.t.Error("the sidecar has exited during a request")
+			u.Error("the sidecar has exited during a request")
 		case <-time.After(1500 * time.Millisecond): // an unused sidecar would have closed its ports
 		}
 		close(release)
@@ -116,7 +116,7 @@ func TestSidecars_Drain(t *testing.T) {
 
 func TestBuiltinSidecar_RestartRefusesNoConnection(t *testing.T) {
 	u := newUser(t)
-	port, listen, upstream, status := u.freePort(), u.freePort(), u.freePort(), u.freePort()
+	port, listen, upstream, status := u.FreePort(), u.FreePort(), u.FreePort(), u.FreePort()
 	u.registerAt("db", "db-1", u.serveEcho())
 	u.registerAt("api", "api-1", u.serveHTTP(showRequest), "--sidecar-port", port)
 	flags := fmt.Sprintf("--service api --instance api-1 --listen 127.0.0.1:%s --uses db --upstream db=%s --status-listen 127.0.0.1:%s",
@@ -154,9 +154,9 @@ func TestBuiltinSidecar_RestartRefusesNoConnection(t *testing.T) {
 
 func TestBuiltinSidecar_DenyReachesTheProcessThatDrains(t *testing.T) {
 	u := newUser(t)
-	upstream := u.freePort()
+	upstream := u.FreePort()
 	u.apply("{kind: service, name: db, protocol: tcp}")
-	u.registerAt("db", "db-1", u.serveEcho(), "--sidecar-port", u.freePort())
+	u.registerAt("db", "db-1", u.serveEcho(), "--sidecar-port", u.FreePort())
 	const flags = "--service db --instance db-1 --drain-timeout 10m"
 	old := u.sidecar(builtin, "db-1", flags)
 	u.sidecar(builtin, "web-1", "--service web --upstream db=%s", upstream)
@@ -172,21 +172,21 @@ func TestBuiltinSidecar_DenyReachesTheProcessThatDrains(t *testing.T) {
 
 func TestBuiltinSidecar_StartsWithoutServers(t *testing.T) {
 	t.Parallel()
-	region, err := procs.GroupFor(t).StartRegion(t.Context(), binary, 1)
+	region, err := startRegion(t.Context(), procs.GroupFor(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	u := newUserOf(t, region.Leader)
-	listen := u.freePort()
-	u.registerAt("api", "api-1", u.serveHTTP(showRequest), "--sidecar-port", u.freePort())
+	listen := u.FreePort()
+	u.registerAt("api", "api-1", u.serveHTTP(showRequest), "--sidecar-port", u.FreePort())
 	u.apply("{kind: mesh, name: api, target: {kind: service, name: api}, mtls: strict}")
 	const flags = "--service %s --instance api-1 --listen 127.0.0.1:%s --services on-demand --data-dir saved --min-drain 0s"
 	p := u.sidecar(builtin, "api-1", flags, "api", listen)
 	u.becomes("^200 app from=api", func() string { return get(listen, "api") })
-	u.must(region.Servers[0].Kill())
+	u.Must(region.Servers[0].Kill())
 	p.signal(syscall.SIGTERM)
 	p.exits(0)
-	if info, err := os.Stat(filepath.Join(u.dir, "saved/proxy-config")); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(u.Path("saved/proxy-config")); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the saved configuration: %v, %v", info, err)
 	}
 

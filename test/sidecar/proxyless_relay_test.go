@@ -10,7 +10,7 @@ import (
 func TestProxyless_ThroughRelays(t *testing.T) {
 	u := newUser(t)
 	relay := func(service string) string {
-		address := "127.0.0.1:" + u.freePort()
+		address := "127.0.0.1:" + u.FreePort()
 		u.spawn(binary, "agent", "xds", "--listen", address, "--service", service)
 		u.await("output", "address="+address)
 		return address

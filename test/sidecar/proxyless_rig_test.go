@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"os"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -22,15 +21,14 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/xds"
 
-	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/wait"
 )
 
 // spawn starts a program whose output is appended to the file "output".
 func (u *user) spawn(program string, args ...string) *process {
-	u.t.Helper()
-	out, err := os.OpenFile(filepath.Join(u.dir, "output"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	u.must(err)
+	u.Helper()
+	out, err := os.OpenFile(u.Path("output"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	u.Must(err)
 	defer out.Close()
 	cmd := u.command(program, args...)
 	cmd.Stdout, cmd.Stderr = out, out
@@ -39,35 +37,29 @@ func (u *user) spawn(program string, args ...string) *process {
 
 // bootstrap returns the standard output of `proxy bootstrap`.
 func (u *user) bootstrap(args ...string) []byte {
-	u.t.Helper()
+	u.Helper()
 	out, err := u.command(binary, append([]string{"proxy", "bootstrap"}, args...)...).Output()
-	u.must(err)
+	u.Must(err)
 	return out
 }
 
 // join starts an agent for a service, and returns the bootstrap of its gRPC process.
 func (u *user) join(service string, flags ...string) []byte {
-	u.t.Helper()
+	u.Helper()
 	u.spawn(binary, "agent", "--service", service, "--cert-dir", service)
 	u.await(service+"/cert.pem", "END CERTIFICATE")
 	return u.bootstrap(append([]string{"--grpc", service + "-" + u.namespace, "--service", service, "--cert-dir", service}, flags...)...)
 }
 
 func (u *user) apply(text string) {
-	u.t.Helper()
-	u.write("apply.yaml", text)
+	u.Helper()
+	u.Write("apply.yaml", text)
 	u.expect(0, "", "apply", "-f", "apply.yaml")
 }
 
 func (u *user) registerAt(service, id, port string, flags ...string) {
-	u.t.Helper()
+	u.Helper()
 	u.expect(0, "", append([]string{"service", "register", service, "--id", id, "--address", "127.0.0.1", "--port", port}, flags...)...)
-}
-
-func (u *user) freePort() string {
-	ports, err := procs.FreePorts(1)
-	u.must(err)
-	return strconv.Itoa(ports[0])
 }
 
 type grpcServer interface {
@@ -79,11 +71,11 @@ type grpcServer interface {
 // serveGRPC runs a health service on an address, and returns the port.
 func (u *user) serveGRPC(s grpcServer, network, address string) string {
 	l, err := net.Listen(network, address)
-	u.must(err)
+	u.Must(err)
 	healthpb.RegisterHealthServer(s, health.NewServer())
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = s.Serve(l) })
-	u.t.Cleanup(func() { s.Stop(); serving.Wait() })
+	u.Cleanup(func() { s.Stop(); serving.Wait() })
 	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 }
 
@@ -92,18 +84,18 @@ func (u *user) plainServer() string { return u.serveGRPC(grpc.NewServer(), "tcp"
 // xdsServer returns an xDS-enabled server with xDS credentials.
 func (u *user) xdsServer(bootstrap []byte) grpcServer {
 	creds, err := xdscreds.NewServerCredentials(xdscreds.ServerOptions{FallbackCreds: insecure.NewCredentials()})
-	u.must(err)
+	u.Must(err)
 	s, err := xds.NewGRPCServer(grpc.Creds(creds), xds.BootstrapContentsForTesting(bootstrap))
-	u.must(err)
+	u.Must(err)
 	return s
 }
 
 // dial returns a proxyless client of a port of a service in the user's namespace.
 func (u *user) dial(bootstrap []byte, service, port string) *grpc.ClientConn {
 	creds, err := xdscreds.NewClientCredentials(xdscreds.ClientOptions{FallbackCreds: insecure.NewCredentials()})
-	u.must(err)
+	u.Must(err)
 	resolver, err := xds.NewXDSResolverWithConfigForTesting(bootstrap)
-	u.must(err)
+	u.Must(err)
 	if u.namespace != "default" {
 		service += "." + u.namespace
 	}
@@ -115,8 +107,8 @@ func (u *user) dial(bootstrap []byte, service, port string) *grpc.ClientConn {
 
 func (u *user) connect(target string, options ...grpc.DialOption) *grpc.ClientConn {
 	conn, err := grpc.NewClient(target, append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, options...)...)
-	u.must(err)
-	u.t.Cleanup(func() { conn.Close() })
+	u.Must(err)
+	u.Cleanup(func() { conn.Close() })
 	return conn
 }
 
@@ -145,14 +137,14 @@ func check(conn *grpc.ClientConn, headers ...string) (r result) {
 
 // reaches repeats a call until it has a status code.
 func (u *user) reaches(want codes.Code, conn *grpc.ClientConn, headers ...string) result {
-	u.t.Helper()
+	u.Helper()
 	var r result
 	done := func() bool {
 		r = check(conn, headers...)
 		return status.Code(r.err) == want
 	}
 	if !wait.Until(patience, 5*time.Millisecond, done) {
-		u.t.Fatalf("got %v, want %v; output:\n%s\n%s", r.err, want, u.read("output"), u.expect(0, "", "proxy", "status"))
+		u.Fatalf("got %v, want %v; output:\n%s\n%s", r.err, want, u.Read("output"), u.expect(0, "", "proxy", "status"))
 	}
 	return r
 }

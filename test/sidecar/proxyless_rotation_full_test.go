@@ -31,7 +31,7 @@ func TestProxyless_Rotation(t *testing.T) {
 	u.expect(0, "", "mesh", "ca", "rotate")
 	u.until("certificates of the new CA", func() bool { return renewed(handshake("web", "db")) && renewed(handshake("db", "web")) })
 	u.expect(0, "", "mesh", "ca", "rotate", "--distrust")
-	u.until("the removal of the old root", func() bool { return strings.Count(u.read("web/ca.pem")+u.read("db/ca.pem"), "BEGIN") == 2 })
+	u.until("the removal of the old root", func() bool { return strings.Count(u.Read("web/ca.pem")+u.Read("db/ca.pem"), "BEGIN") == 2 })
 	if last := handshake("web", "db"); !renewed(last) {
 		t.Errorf("after the rotation: %+v", last)
 	}

@@ -26,9 +26,7 @@ func startDev(t *testing.T, regions int, flags ...string) (users []*user) {
 		t.Fatal(err)
 	}
 	for n := range regions {
-		u := &user{t: t, dir: t.TempDir(), namespace: "default"}
-		u.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.dir, "SUPERCLUSTER_SERVER=127.0.0.1:" + strconv.Itoa(8502+offset+10*n)}
-		users = append(users, u)
+		users = append(users, bareUser(t, "127.0.0.1:"+strconv.Itoa(8502+offset+10*n)))
 	}
 	first := users[0]
 	first.spawn(binary, append([]string{"dev", "--data-dir", "data", "--port-offset", strconv.Itoa(offset), "--regions", strconv.Itoa(regions)}, flags...)...)
@@ -37,9 +35,9 @@ func startDev(t *testing.T, regions int, flags ...string) (users []*user) {
 }
 
 func (u *user) leaf(service string) *x509.Certificate {
-	block, _ := pem.Decode([]byte(u.read(service + "/cert.pem")))
+	block, _ := pem.Decode([]byte(u.Read(service + "/cert.pem")))
 	leaf, err := x509.ParseCertificate(block.Bytes)
-	u.must(err)
+	u.Must(err)
 	return leaf
 }
 
@@ -54,7 +52,7 @@ func TestProxyless_TwoRegions(t *testing.T) {
 	web := dc1.join("web")
 	for _, u := range users {
 		u.until("the roots of both regions", func() bool {
-			return strings.Count(u.read("web/bundle-map.json")+u.read("db/bundle-map.json"), `"keys"`) == 2
+			return strings.Count(u.Read("web/bundle-map.json")+u.Read("db/bundle-map.json"), `"keys"`) == 2
 		})
 	}
 	conn := dc1.dial(web, "db", "")
@@ -71,7 +69,7 @@ func TestProxyless_TwoRegions(t *testing.T) {
 		t.Errorf("the call went to %+v", r)
 	}
 	for _, engine := range []string{envoy, builtin} {
-		gateway := dc2.freePort()
+		gateway := dc2.FreePort()
 		dc2.sidecar(engine, engine, "--mesh-gateway --listen 127.0.0.1:%s", gateway)
 		dc2.registerAt("supercluster-mesh-gateway", "gateway", gateway)
 		dc1.until("a call through the mesh gateway", func() bool { r := check(conn); return r.err == nil && r.port == gateway })

@@ -78,7 +78,7 @@ func TestProxyless_ServerAddresses(t *testing.T) {
 		})
 	}
 	withoutCredentials, err := xds.NewGRPCServer(xds.BootstrapContentsForTesting(db))
-	u.must(err)
+	u.Must(err)
 	port := u.serveGRPC(withoutCredentials, "tcp", "127.0.0.1:0")
 	u.reaches(codes.PermissionDenied, u.connect("127.0.0.1:"+port))
 }
@@ -103,10 +103,13 @@ func TestProxyless_OnlyTheOwnListener(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		t.Cleanup(cancel) // the streams stay open, so that the resources exist
 		stream, err := ads.StreamAggregatedResources(ctx)
-		u.must(err)
+		u.Must(err)
 		fields, err := structpb.NewStruct(map[string]any{"sc.role": "grpc", "sc.namespace": u.namespace, "sc.service": tt.service})
-		u.must(err)
-		u.must(stream.Send(&discoveryv3.DiscoveryRequest{Node: &corev3.Node{Id: "raw", Metadata: fields}, TypeUrl: "type.googleapis.com/" + tt.typ, ResourceNames: []string{tt.name}}))
+		u.Must(err)
+		u.Must(stream.Send(&discoveryv3.DiscoveryRequest{
+			Node:    &corev3.Node{Id: "raw", Metadata: fields},
+			TypeUrl: "type.googleapis.com/" + tt.typ, ResourceNames: []string{tt.name},
+		}))
 		if r, err := stream.Recv(); status.Code(err) != tt.want || err == nil && len(r.GetResources()) != 1 {
 			t.Errorf("%+v: got %d resources and %v", tt, len(r.GetResources()), err)
 		}
@@ -119,17 +122,17 @@ func TestProxyless_ListenerSurvivesOtherSubscriptions(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(u.connect(server)).StreamAggregatedResources(ctx)
-	u.must(err)
+	u.Must(err)
 	fields, err := structpb.NewStruct(map[string]any{"sc.role": "grpc", "sc.namespace": u.namespace, "sc.service": "db"})
-	u.must(err)
+	u.Must(err)
 	request := &discoveryv3.DiscoveryRequest{
 		Node: &corev3.Node{Id: "raw", Metadata: fields}, TypeUrl: "type.googleapis.com/envoy.config.listener.v3.Listener", VersionInfo: "earlier",
 	}
 	for _, name := range []string{"grpc/server/" + u.namespace + "/db/[::]:80", "missing"} {
 		request.ResourceNames = append(request.ResourceNames, name)
-		u.must(stream.Send(request))
+		u.Must(stream.Send(request))
 		r, err := stream.Recv()
-		u.must(err)
+		u.Must(err)
 		request.ResponseNonce = r.GetNonce()
 		if !slices.ContainsFunc(r.GetResources(), func(packed *anypb.Any) bool {
 			var l listenerv3.Listener
@@ -187,9 +190,9 @@ func TestProxyless_WithSidecars(t *testing.T) {
 }
 
 func testProxylessWithSidecar(u *user, engine string) {
-	t := u.t
+	t := u.T
 	u.apply("{kind: service, name: db, protocol: grpc}\n---\n{kind: service, name: cart, protocol: grpc}")
-	sidecar, listen := u.freePort(), u.freePort()
+	sidecar, listen := u.FreePort(), u.FreePort()
 	u.registerAt("cart", "cart-1", u.plainServer(), "--sidecar-port", sidecar, "--named-port", "admin="+u.plainServer())
 	db := u.join("db")
 	u.registerAt("db", "db-1", u.serveGRPC(u.xdsServer(db), "tcp", "127.0.0.1:0"), "--proxyless")
@@ -213,22 +216,22 @@ func TestProxyless_Commands(t *testing.T) {
 	u := newUser(t)
 	once := []string{"agent", "--once", "--service", "web", "--cert-dir", "certs", "--cert-reload"}
 	u.expect(2, "was not reloaded", append(once, "false")...)
-	certificate := u.read("certs/cert.pem")
+	certificate := u.Read("certs/cert.pem")
 	for range 2 { // the first repeats the failed reload
 		u.expect(0, "", append(once, "echo reloaded >> reloads")...)
 	}
-	if u.read("reloads") != "reloaded\n" || certificate == "" || u.read("certs/cert.pem") != certificate {
-		t.Errorf("the reloads are %q, or the certificate was not reused", u.read("reloads"))
+	if u.Read("reloads") != "reloaded\n" || certificate == "" || u.Read("certs/cert.pem") != certificate {
+		t.Errorf("the reloads are %q, or the certificate was not reused", u.Read("reloads"))
 	}
-	u.must(os.RemoveAll(u.dir + "/certs"))
-	u.write("agent.yaml", "certificates: [{service: web, directory: certs, reload: cat certs/cert.pem certs/ca.pem > loaded}]")
+	u.Must(os.RemoveAll(u.Group.Dir + "/certs"))
+	u.Write("agent.yaml", "certificates: [{service: web, directory: certs, reload: cat certs/cert.pem certs/ca.pem > loaded}]")
 	u.start("agent", "--config", "agent.yaml")
 	u.await("loaded", "END CERTIFICATE")
 	u.expect(2, "both --service and --cert-dir", "agent", "--service", "web")
 	u.expect(2, "there are none", "agent", "--service", "web", "--cert-dir", "certs", "--dry-run")
 	u.expect(2, "--cert-dir", "proxy", "bootstrap", "--grpc", "a", "--service", "web")
 	u.expect(2, "requires --grpc and --service", "proxy", "bootstrap", "--grpc", "a", "--cert-dir", "certs")
-	register := []string{"service", "register", "db", "--address", "127.0.0.1", "--port", u.freePort(), "--proxyless", "--check"}
+	register := []string{"service", "register", "db", "--address", "127.0.0.1", "--port", u.FreePort(), "--proxyless", "--check"}
 	u.expect(2, "can never pass", append(register, "grpc")...)
 	u.expect(0, "", append(register, "ttl:1m")...)
 }
@@ -236,7 +239,7 @@ func TestProxyless_Commands(t *testing.T) {
 // The sidecar runs as an account that no service is named after, and the client sends no server name.
 func TestProxyless_ReachesTheDefaultServiceOfASidecar(t *testing.T) {
 	onEachPair(t, func(u *user, e engines) {
-		port := u.freePort()
+		port := u.FreePort()
 		const instance = "{kind: instance, id: pod, address: 127.0.0.1, identity: account, " +
 			"sidecar_port: %s, service: %s, port: %s, metadata: {%s}}"
 		u.apply("{kind: service, name: db, protocol: grpc}")
@@ -245,7 +248,7 @@ func TestProxyless_ReachesTheDefaultServiceOfASidecar(t *testing.T) {
 		u.sidecar(e.callee, "pod-"+u.namespace, "--service account --instance pod")
 		web := u.dial(u.join("web"), "db", "")
 		if r := u.reaches(codes.OK, web); !strings.HasSuffix(r.id, "/service/account") {
-			u.t.Errorf("the server is %q", r.id)
+			u.Errorf("the server is %q", r.id)
 		}
 		u.apply("{kind: intention, name: web-db, source: web, destination: db, action: deny}")
 		u.reaches(codes.PermissionDenied, web)

@@ -19,16 +19,16 @@ func TestProxyRun_FollowsRenewedTLSFiles(t *testing.T) {
 			u.expect(0, "", "tls", "issue", "edge", "--out", dir)
 		}
 		issue("tls")
-		grpc, listen := "127.0.0.1:"+u.freePort(), u.freePort()
-		u.write("n1.yaml", fmt.Sprintf(`
+		grpc, listen := "127.0.0.1:"+u.FreePort(), u.FreePort()
+		u.Write("n1.yaml", fmt.Sprintf(`
 node: n1
 data-dir: data
 members: {n1: "127.0.0.1:%s"}
 listen: {grpc: %q, http: "127.0.0.1:%s", dns: "127.0.0.1:%s", probe: "127.0.0.1:%s", admin: "127.0.0.1:%s"}
 tls: {cert: tls/n1.pem, key: tls/n1.key, client-ca: tls/ca.pem}
 operators: [ops]
-proxies: [edge=default]`, u.freePort(), grpc, u.freePort(), u.freePort(), u.freePort(), u.freePort()))
-		u.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.dir}
+proxies: [edge=default]`, u.FreePort(), grpc, u.FreePort(), u.FreePort(), u.FreePort(), u.FreePort()))
+		u.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.Group.Dir}
 		connection := "--timeout 1m --server " + grpc + " --ca tls/ca.pem --cert tls/%[1]s.pem --key tls/%[1]s.key"
 		operate := func(command string) { u.expect(0, "", strings.Fields(command+" "+fmt.Sprintf(connection, "ops"))...) }
 		serve := func() *process {
@@ -45,7 +45,7 @@ proxies: [edge=default]`, u.freePort(), grpc, u.freePort(), u.freePort(), u.free
 		node.signal(syscall.SIGTERM)
 		node.exits(0)
 		issue("renewed")
-		u.must(u.command("cp", "-R", "renewed/.", "tls").Run())
+		u.Must(u.command("cp", "-R", "renewed/.", "tls").Run())
 		serve()
 		operate("route put shop --host shop.example --prefix / --service web")
 		u.becomes("^200 ", func() string { return get(listen, "shop.example") })

@@ -51,7 +51,7 @@ func TestReplica_TakesItsShareOfStreams(t *testing.T) {
 	defer proxies.Wait()
 	defer cancel()
 	binary := need.Server(t)
-	nodes, err := procs.GroupFor(t).StartRegion(ctx, binary, 1)
+	nodes, err := startRegion(ctx, procs.GroupFor(t))
 	if err != nil {
 		t.Fatal(err)
 	}

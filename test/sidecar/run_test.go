@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -31,7 +30,7 @@ func TestRun_Environment(t *testing.T) {
 	bothModes(t, func(u *user, run func(...string) []string) {
 		u.putAs(pb.Format_FORMAT_YAML, "db", "# stored\npool: {max: 1000000}\n")
 		u.put("env/log-level", "a, b=c")
-		u.env = append(u.env, "V=inherited")
+		u.Env = append(u.Env, "V=inherited")
 		u.expect(0, "1|# stored\npool: {max: 1000000}\n|1000000|a, b=c|input", run("--env", "DB=db", "--env-field", "MAX=db#pool.max",
 			"--env-prefix", "env", "sh", "-c", `printf '%s|' "$V" "$DB" "$MAX" "$LOG_LEVEL"; cat`)...)
 	})
@@ -39,7 +38,7 @@ func TestRun_Environment(t *testing.T) {
 
 func TestRun_ExitCodes(t *testing.T) {
 	bothModes(t, func(u *user, run func(...string) []string) {
-		u.write("plain", "")
+		u.Write("plain", "")
 		u.put("large", strings.Repeat("x", 1<<20))
 		u.expect(42, "", run("--", "sh", "-c", "exit 42")...)
 		u.expect(127, `error: cannot run "no-such-program"`, run("--", "no-such-program")...)
@@ -48,17 +47,17 @@ func TestRun_ExitCodes(t *testing.T) {
 			"#!/bin/sh\r\n": "ends with CRLF", "\ufeff#!/bin/sh\n": "byte order mark", "#! /no/sh -e\n": `interpreter "/no/sh" does not exist`,
 		} {
 			// A shell writes it, because a file that a concurrent fork holds open cannot be executed.
-			u.must(u.command("sh", "-c", `printf %s "$0" > script; chmod +x script`, script).Run())
+			u.Must(u.command("sh", "-c", `printf %s "$0" > script; chmod +x script`, script).Run())
 			u.expect(126, want, run("--", "./script")...)
 		}
 		u.expect(4, `A: config entry "missing" does not exist`, run("--env", "A=missing", "--", "touch", "started")...)
 		u.expect(2, "128 KiB", run("--env", "A=large", "--", "touch", "started")...)
-		if _, err := os.Stat(filepath.Join(u.dir, "started")); err == nil {
-			u.t.Error("the command started")
+		if _, err := os.Stat(u.Path("started")); err == nil {
+			u.Error("the command started")
 		}
 		out, _ := u.command("sh", append([]string{"-c", `"$SC" "$@"; echo "code $?"`, "sh"}, run("sh", "-c", "kill -KILL $$")...)...).Output()
 		if string(out) != "code 137\n" {
-			u.t.Errorf("after SIGKILL, a shell prints %q", out)
+			u.Errorf("after SIGKILL, a shell prints %q", out)
 		}
 	})
 }
@@ -71,7 +70,7 @@ func TestRun_PassesOnSignals(t *testing.T) {
 		u.await("output", want)
 		for _, name := range []string{"HUP", "INT", "USR1", "USR2", "INT"} {
 			if name == "INT" { // as from a terminal
-				u.must(syscall.Kill(-p.cmd.Process.Pid, syscall.SIGINT))
+				u.Must(syscall.Kill(-p.cmd.Process.Pid, syscall.SIGINT))
 			} else {
 				p.signal(unix.SignalNum("SIG" + name))
 			}
@@ -79,8 +78,9 @@ func TestRun_PassesOnSignals(t *testing.T) {
 			u.await("output", want)
 		}
 		p.signal(syscall.SIGTERM)
-		if p.exits(7); u.read("output") != want {
-			u.t.Errorf("the command received %q", u.read("output"))
+		p.exits(7)
+		if u.Read("output") != want {
+			u.Errorf("the command received %q", u.Read("output"))
 		}
 	})
 }
@@ -88,10 +88,10 @@ func TestRun_PassesOnSignals(t *testing.T) {
 func TestTokenIsNotInherited(t *testing.T) {
 	u := newUser(t)
 	u.put("v", "1")
-	u.write("in", "x")
-	u.write("binding.yaml", fmt.Sprintf("{kind: binding, name: %s, roles: [reader], subjects: [{token: %[1]s}]}", u.namespace))
-	u.must(u.command("sh", "-c", `"$SC" token create "$SUPERCLUSTER_NAMESPACE" > token && "$SC" apply -f binding.yaml`).Run())
-	u.env = append(u.env, "SUPERCLUSTER_TOKEN="+strings.TrimSpace(u.read("token")), "SUPERCLUSTER_TOKEN_FILE=token")
+	u.Write("in", "x")
+	u.Write("binding.yaml", fmt.Sprintf("{kind: binding, name: %s, roles: [reader], subjects: [{token: %[1]s}]}", u.namespace))
+	u.Must(u.command("sh", "-c", `"$SC" token create "$SUPERCLUSTER_NAMESPACE" > token && "$SC" apply -f binding.yaml`).Run())
+	u.Env = append(u.Env, "SUPERCLUSTER_TOKEN="+strings.TrimSpace(u.Read("token")), "SUPERCLUSTER_TOKEN_FILE=token")
 	const count = "echo variables: $(env | grep -c ^SUPERCLUSTER_TOKEN)"
 	u.expect(0, "variables: 0", "run", "--env", "V=v", "sh", "-c", count)
 	u.expect(0, "variables: 2", "run", "--env", "V=v", "--pass-token", "sh", "-c", count)
@@ -107,10 +107,10 @@ func TestRun_RestartsOnChange(t *testing.T) {
 	u.pid("shell1")
 	u.put("v", "2")
 	if u.pid("shell2"); running(u.pid("child1")) {
-		t.Errorf("the first command was not stopped completely; output:\n%s", u.read("output"))
+		t.Errorf("the first command was not stopped completely; output:\n%s", u.Read("output"))
 	}
 	_, err := u.client.DeleteConfig(t.Context(), "v")
-	u.must(err)
+	u.Must(err)
 	if u.await("output", "keeping the previous values"); !running(u.pid("shell2")) {
 		t.Error("a deleted entry stopped the command")
 	}
@@ -158,40 +158,40 @@ func TestRun_CommandDiesWithItsSupervisor(t *testing.T) {
 // terminal starts an interactive shell on a pseudo-terminal, and returns a function that types.
 func (u *user) terminal() (keys func(string)) {
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	u.must(err)
+	u.Must(err)
 	raw, err := master.SyscallConn()
-	u.must(err)
+	u.Must(err)
 	var number int
-	u.must(raw.Control(func(fd uintptr) {
+	u.Must(raw.Control(func(fd uintptr) {
 		if err = unix.IoctlSetPointerInt(int(fd), unix.TIOCSPTLCK, 0); err == nil {
 			number, err = unix.IoctlGetInt(int(fd), unix.TIOCGPTN)
 		}
 	}))
-	u.must(err)
+	u.Must(err)
 	slave, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|syscall.O_NOCTTY, 0)
-	u.must(err)
+	u.Must(err)
 	defer slave.Close()
-	screen, err := os.Create(filepath.Join(u.dir, "output"))
-	u.must(err)
+	screen, err := os.Create(u.Path("output"))
+	u.Must(err)
 	copied := make(chan struct{})
 	go func() {
 		defer close(copied)
 		_, _ = io.Copy(screen, master) // until the terminal is closed
 	}()
-	u.t.Cleanup(func() { master.Close(); <-copied; screen.Close() })
+	u.Cleanup(func() { master.Close(); <-copied; screen.Close() })
 	shell := u.command("sh", "-i")
 	shell.Stdin, shell.Stdout, shell.Stderr, shell.SysProcAttr.Setctty = slave, slave, slave, true
 	u.background(shell)
 	return func(text string) {
 		_, err := master.WriteString(text)
-		u.must(err)
+		u.Must(err)
 	}
 }
 
 func TestRun_WatchSharesTheTerminal(t *testing.T) {
 	u := newUser(t)
 	u.put("v", "1")
-	u.write("app", `trap 'echo interrupted >> events' INT; echo "start $V" >> events
+	u.Write("app", `trap 'echo interrupted >> events' INT; echo "start $V" >> events
 		while :; do read -r line || continue; test "$line" = quit && exit 5; echo "read $line" >> events; done`)
 	keys, want := u.terminal(), ""
 	step := func(typed, event string) {
@@ -209,16 +209,17 @@ func TestRun_WatchSharesTheTerminal(t *testing.T) {
 	keys("\x1a")
 	u.await("output", "Stopped")
 	step("fg; echo code $? >> events\nc\n", "read c")
-	if step("quit\n", "code 5"); u.read("events") != want {
-		t.Errorf("the events are %q", u.read("events"))
+	step("quit\n", "code 5")
+	if u.Read("events") != want {
+		t.Errorf("the events are %q", u.Read("events"))
 	}
 }
 
 func TestFlags_AreRejected(t *testing.T) {
 	u := newUser(t)
-	u.write("broken", "{{")
-	u.write("tag", `{{service "v2.web"}}`)
-	u.write("dc", `{{service "web@dc2"}}`)
+	u.Write("broken", "{{")
+	u.Write("tag", `{{service "v2.web"}}`)
+	u.Write("dc", `{{service "web@dc2"}}`)
 	for args, want := range map[string]string{
 		"run --env A=a":                                    "requires at least 1 argument",
 		"run --env A=a --splay 1s true":                    "--splay: requires --watch",

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,33 +18,33 @@ import (
 const canary = "hunter2"
 
 func (u *user) putSecret(name string, fields map[string]string, opts ...client.WriteOption) {
-	u.t.Helper()
-	_, err := u.client.PutSecret(u.t.Context(), name, fields, opts...)
-	u.must(err)
+	u.Helper()
+	_, err := u.client.PutSecret(u.Context(), name, fields, opts...)
+	u.Must(err)
 }
 
 func (u *user) putLogin(n int) {
-	u.t.Helper()
+	u.Helper()
 	u.putSecret("db/main", map[string]string{"user": fmt.Sprint("u", n), "password": fmt.Sprint(canary, "-", n)})
 }
 
 // permit lets the token of the user do nothing but reveal the named secrets.
 func (u *user) permit(names string) {
-	u.t.Helper()
-	u.write("rbac.yaml", fmt.Sprintf(`{kind: role, name: %s, rules: [{verbs: [reveal], kinds: [secret], names: [%s]}]}
+	u.Helper()
+	u.Write("rbac.yaml", fmt.Sprintf(`{kind: role, name: %s, rules: [{verbs: [reveal], kinds: [secret], names: [%s]}]}
 ---
 {kind: binding, name: %[1]s, namespaces: [%[1]s], roles: [%[1]s], subjects: [{token: %[1]s}]}`, u.namespace, names))
-	if u.read("token") == "" {
-		u.must(u.command("sh", "-c", `umask 077; "$SC" token create "$SUPERCLUSTER_NAMESPACE" > token`).Run())
+	if u.Read("token") == "" {
+		u.Must(u.command("sh", "-c", `umask 077; "$SC" token create "$SUPERCLUSTER_NAMESPACE" > token`).Run())
 	}
 	u.expect(0, "", "apply", "-f", "rbac.yaml")
 }
 
 func (u *user) wantNoCanary(texts ...string) {
-	u.t.Helper()
+	u.Helper()
 	for _, text := range texts {
 		if strings.Contains(text, canary) {
-			u.t.Errorf("a value is in %.1000q", text)
+			u.Errorf("a value is in %.1000q", text)
 		}
 	}
 }
@@ -72,7 +71,7 @@ func TestRun_Secrets(t *testing.T) {
 	} {
 		u.wantNoCanary(u.expect(c.code, c.want, slices.Concat(run, []string{"--secret", "A=" + c.reference, "--", "sh", "-c", "echo $P"})...))
 	}
-	u.wantNoCanary(u.read("cache"), u.expect(6, "cannot reach", u.offline(append(run, "--", "sh", "-c", "echo $P")...)...))
+	u.wantNoCanary(u.Read("cache"), u.expect(6, "cannot reach", u.offline(append(run, "--", "sh", "-c", "echo $P")...)...))
 }
 
 func TestRun_RestartsWithOneVersionOfASecret(t *testing.T) {
@@ -91,16 +90,16 @@ func TestRun_RestartsWithOneVersionOfASecret(t *testing.T) {
 	u.await("output", "keeping the previous values")
 	p.signal(syscall.SIGTERM)
 	p.exits(128 + 15)
-	if got := u.read("starts"); got != "u1 hunter2-1\nu2 hunter2-2\nu3 hunter2-3\n" {
+	if got := u.Read("starts"); got != "u1 hunter2-1\nu2 hunter2-2\nu3 hunter2-3\n" {
 		t.Errorf("the command started with %q", got)
 	}
-	u.wantNoCanary(u.read("output"))
+	u.wantNoCanary(u.Read("output"))
 }
 
 func TestAgent_Secrets(t *testing.T) {
 	u := newUser(t)
 	u.put("host", "h")
-	u.write("in", `{{with secret "db/main"}}{{.user}}:{{.password}}{{end}}@{{key "host"}}`)
+	u.Write("in", `{{with secret "db/main"}}{{.user}}:{{.password}}{{end}}@{{key "host"}}`)
 	agent := []string{"agent", "--log-level", "debug", "--cache-file", "cache", "--template", "in:out:cat out; cp out loaded"}
 	p := u.start(agent...)
 	u.await("output", `secret \"db/main\" does not exist`)
@@ -110,12 +109,13 @@ func TestAgent_Secrets(t *testing.T) {
 	}
 	p.signal(syscall.SIGTERM)
 	p.exits(0)
-	u.wantNoCanary(u.read("output"), u.read("cache"),
+	u.wantNoCanary(u.Read("output"), u.Read("cache"),
 		u.expect(0, "<secret db/main#password>@h", append(agent, "--dry-run")...),
 		u.expect(6, "out was not updated", u.offline(append(agent, "--once")...)...))
-	info, err := os.Stat(filepath.Join(u.dir, "out"))
-	if u.must(err); info.Mode() != fs.FileMode(0o600) || u.read("out") != "u2:hunter2-2@h" {
-		t.Errorf("the file has the mode %v and the content %q", info.Mode(), u.read("out"))
+	info, err := os.Stat(u.Path("out"))
+	u.Must(err)
+	if info.Mode() != fs.FileMode(0o600) || u.Read("out") != "u2:hunter2-2@h" {
+		t.Errorf("the file has the mode %v and the content %q", info.Mode(), u.Read("out"))
 	}
 }
 
@@ -128,9 +128,9 @@ func TestClient_WritesSecrets(t *testing.T) {
 		t.Errorf("a write with the wrong version: %v", err)
 	}
 	version, err := u.client.PutSecret(ctx, "s", map[string]string{"large": "small"}, client.IfVersion(1), client.Merge(), client.ExpiresIn(time.Hour))
-	u.must(err)
+	u.Must(err)
 	s, err := u.client.Secret(ctx, "s")
-	u.must(err)
+	u.Must(err)
 	if left := time.Until(s.Expires); version != 2 || s.Version != 2 || left <= 0 || left > time.Hour ||
 		!maps.Equal(s.Fields(), map[string]string{"binary": "\x00\xff", "empty": "", "large": "small"}) {
 		t.Errorf("version %d was written; %v expires in %v and has %.100q", version, s, left, s.Fields())

@@ -19,23 +19,23 @@ type hostGuide struct {
 }
 
 func (g hostGuide) block(name string) string {
-	g.t.Helper()
+	g.Helper()
 	found := regexp.MustCompile("(?s)```\\w+ " + name + "\n(.*?)\n```").FindStringSubmatch(g.page)
 	if found == nil {
-		g.t.Fatalf("the guide has no block named %q", name)
+		g.Fatalf("the guide has no block named %q", name)
 	}
 	return found[1]
 }
 
 // operate runs commands of the guide with a timeout that suits a loaded machine.
 func (g *region) operate(script string) {
-	g.t.Helper()
+	g.Helper()
 	g.sh(`supercluster() { command supercluster "$@" --timeout 1m; }; %s`, script)
 }
 
 // startUnits runs both units on a host, with pairs of texts replaced.
 func (g hostGuide) startUnits(h *host, replacements ...string) {
-	g.t.Helper()
+	g.Helper()
 	command := func(unit string) string {
 		_, rest, _ := strings.Cut(g.block(unit), "ExecStart=/usr/bin/")
 		line, _, _ := strings.Cut(rest, "\n")
@@ -61,11 +61,11 @@ func (g hostGuide) calls(h *host) (calls []func() string) {
 func TestGuide_LinuxHosts(t *testing.T) { onEachEngine(t, testGuideLinuxHosts) }
 
 func testGuideLinuxHosts(r *rig) {
-	t := r.t
+	t := r.T
 	need.Program(t, "apt-get install curl", "curl")
 	need.Program(t, "apt-get install dnsmasq-base", "dnsmasq", "/usr/sbin/dnsmasq")
 	page, err := os.ReadFile("../../docs/traffic/transparent-proxying.md")
-	r.must(err)
+	r.Must(err)
 	g := hostGuide{r, string(page)}
 	dc1 := r.newRegion("dc1")
 	web, api, outside := dc1.newHost(), dc1.newHost(), r.bareHost()
@@ -73,7 +73,7 @@ func testGuideLinuxHosts(r *rig) {
 	api.serveTCP(":22", "ssh")
 	health := api.serveHTTP(":8081", "health")
 	outside.serveTCP(":25", "outside")
-	r.must(outside.IP("address add 10.0.0.200/24 dev eth0"))
+	r.Must(outside.IP("address add 10.0.0.200/24 dev eth0"))
 
 	dc1.operate(g.block("register"))
 	g.startUnits(api)
@@ -101,7 +101,7 @@ func testGuideLinuxHosts(r *rig) {
 	allCalls("^api-1 from web$")
 
 	virtual := dc1.resolve("ip4", "api.virtual.sc.internal")
-	r.must(health.Close())
+	r.Must(health.Close())
 	g.addSecondRegion(dc1)
 	r.await("^api-2 from web$", calls[0])
 

@@ -18,7 +18,7 @@ func testInboundWithoutInstanceOrIPv6(r *rig) {
 	db.serveTCP(db.at4(25), "job")
 	proxy := db.sidecar("db-1", "db", "--", "--drain-time-s", "1", "--file-flush-interval-msec", "100")
 	closedBy := func(change func(), logged string) {
-		r.t.Helper()
+		r.Helper()
 		var conn net.Conn
 		r.await("^job$", func() string { conn = peer.openConnection(db.at4(25)); return readWord(conn) })
 		change()

@@ -21,10 +21,10 @@ func showCaller(w http.ResponseWriter, req *http.Request) {
 }
 
 func (h *host) openConnection(address string) net.Conn {
-	h.t.Helper()
-	conn, err := h.Dial(h.t.Context(), "tcp", address)
-	h.must(err)
-	h.t.Cleanup(func() { _ = conn.Close() })
+	h.Helper()
+	conn, err := h.Dial(h.Context(), "tcp", address)
+	h.Must(err)
+	h.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
 
@@ -33,7 +33,7 @@ func (h *host) keptAlive(address string) func() string {
 	conn := h.openConnection(address)
 	in := bufio.NewReader(conn)
 	return func() string {
-		h.must(conn.SetDeadline(time.Now().Add(patience)))
+		h.Must(conn.SetDeadline(time.Now().Add(patience)))
 		fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: web\r\n\r\n")
 		res, err := http.ReadResponse(in, nil)
 		if err != nil {
@@ -47,7 +47,7 @@ func (h *host) keptAlive(address string) func() string {
 
 // awaitKeptAlive is like keptAlive, for the first connection that stays open after a successful request.
 func (h *host) awaitKeptAlive(address string) (send func() string) {
-	h.t.Helper()
+	h.Helper()
 	h.await("^200 close=false", func() string { send = h.keptAlive(address); return send() })
 	return send
 }
@@ -75,14 +75,14 @@ func testInboundRegistered(r *rig) {
 
 	r.await("^200 for="+web.IP4+" at="+db.IP4+" cert=$", web.get(db.at4(8080), "X-Forwarded-Client-Cert", "URI=forged"))
 	r.await("^200 for="+web.IP6+" at="+db.IP6+" cert=$", web.get(db.at6(8080)))
-	r.want("^declared$", web.greeting(db.at4(3306))())
+	r.Want("^declared$", web.greeting(db.at4(3306))())
 	web.greetedBy("undeclared", db, 25)
 	for _, port := range []int{26, 2700, 15001, 15006} {
-		r.want("^failed: .*(EOF|reset|refused)", web.greeting(db.at4(port))())
-		r.want("^failed: .*(EOF|reset|refused)", web.greeting(db.at6(port))())
+		r.Want("^failed: .*(EOF|reset|refused)", web.greeting(db.at4(port))())
+		r.Want("^failed: .*(EOF|reset|refused)", web.greeting(db.at6(port))())
 	}
-	r.want(closedAtOnce, db.greeting(db.at4(15006))())
-	r.want("serves instance db-1; it is transparent", dc.sh("supercluster proxy status --timeout 1m db-1"))
+	r.Want(closedAtOnce, db.greeting(db.at4(15006))())
+	r.Want("serves instance db-1; it is transparent", dc.sh("supercluster proxy status --timeout 1m db-1"))
 
 	r.awaitReady(web.startProxy("web-1", "web", "--upstream", "db=3306", "--upstream", "db.default.api=8080"))
 	mutualHTTP, mutualTCP := web.get("127.0.0.1:8080"), web.greeting("127.0.0.1:3306")
@@ -118,6 +118,6 @@ func TestInbound_LoopbackDestination(t *testing.T) {
 	defer cancel()
 	if conn, err := peer.Dial(ctx, "tcp", "127.0.0.1:80"); err == nil {
 		t.Errorf("a connection from another host to 127.0.0.1 reached %q", readWord(conn))
-		h.must(conn.Close())
+		h.Must(conn.Close())
 	}
 }

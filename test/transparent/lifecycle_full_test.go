@@ -23,9 +23,9 @@ func TestLifecycle_Edge(t *testing.T) {
 		r.await("^200", dc.get(status+"/ready"))
 		open := dc.awaitKeptAlive(listen)
 		dc.sh("supercluster proxy drain --timeout 1m --status %s", status)
-		r.want("^503 draining", dc.get(status+"/ready")())
+		r.Want("^503 draining", dc.get(status+"/ready")())
 		r.await("^200 close=true", open)
-		r.want("^200 close=true", dc.keptAlive(listen)())
+		r.Want("^200 close=true", dc.keptAlive(listen)())
 		dc.awaitGoAway(listen)
 	}
 }
@@ -45,31 +45,31 @@ func testLifecycleSidecarPortInUse(r *rig) {
 func TestLifecycle_WithoutLeader(t *testing.T) { onEachEngine(t, testLifecycleWithoutLeader) }
 
 func testLifecycleWithoutLeader(r *rig) {
-	r.must(r.newRegion("dc1").server.Kill()) // only its keys are used
+	r.Must(r.newRegion("dc1").server.Kill()) // only its keys are used
 	nodes := []*region{{host: r.bareHost()}, {host: r.bareHost()}, {host: r.bareHost()}}
 	members := fmt.Sprintf("n0: %q, n1: %q, n2: %q", nodes[0].at4(8501), nodes[1].at4(8501), nodes[2].at4(8501))
 	for n, g := range nodes {
 		name := fmt.Sprint("n", n)
 		g.sh("supercluster tls issue %s --host %s --out tls", name, g.IP4)
 		own := strings.NewReplacer("node: n1", "node: "+name, "dc1-data", name, "tls/dc1", "tls/"+name, fmt.Sprintf("n1: %q", g.at4(8501)), members)
-		r.must(os.WriteFile(r.path(name+".yaml"), []byte(own.Replace(fmt.Sprintf(serverConfig, "dc1", g.IP4))), 0o600))
+		r.Must(os.WriteFile(r.Path(name+".yaml"), []byte(own.Replace(fmt.Sprintf(serverConfig, "dc1", g.IP4))), 0o600))
 		g.server = g.start("supercluster", "server", "--config", name+".yaml", "--bootstrap")
 	}
 	dc := nodes[2]
 	dc.use(dc)
-	dc.env = append(dc.env, "SUPERCLUSTER_CERT=tls/ops.pem", "SUPERCLUSTER_KEY=tls/ops.key")
+	dc.Env = append(dc.Env, "SUPERCLUSTER_CERT=tls/ops.pem", "SUPERCLUSTER_KEY=tls/ops.key")
 	status := func() string { return dc.try("supercluster status -o json") }
 	r.await(fmt.Sprintf(`"feature_level": *%d`, record.FeatureLevel), status)
 	dc.newHost().sidecar("web-1", "web", "--connect", dc.at4(8502)) // creates the CA and the token
-	r.must(nodes[0].server.Kill())
-	r.must(nodes[1].server.Kill())
+	r.Must(nodes[0].server.Kill())
+	r.Must(nodes[1].server.Kill())
 	r.await("failed: exit", func() string { return dc.try("supercluster service ls --level linearizable --timeout 2s") })
 
 	servers := nodes[0].at4(8502) + "," + nodes[1].at4(8502) + "," + dc.at4(8502)
 	dc.newHost().sidecar("web-1", "web", "--instance", "web-1", "-n", "default", "--status-listen", ":15021", "--server", servers)
 	r.awaitReady(dc.newHost().startProxy("web-1", "web", "--instance", "unregistered", "--status-listen", ":15021"))
 	edge := dc.newHost()
-	edge.env = dc.env
+	edge.Env = dc.Env
 	r.awaitReady(edge.start("supercluster", "proxy", "run", "edge", "--engine", r.engines.others,
 		"--listen", "127.0.0.1:80", "--server", servers))
 }

@@ -24,43 +24,43 @@ func testLifecycleSidecar(r *rig) {
 	dc.sh("umask 077; supercluster token create --timeout 1m pod --service other > pod.token; chown %d pod.token", proxyUID)
 	const instance = `{kind: instance, namespace: shop, service: web, id: web-0, address: %s, port: 8080, sidecar_port: 15008}`
 	pod.redirect()
-	pod.env = append(pod.env, "HOME=")
+	pod.Env = append(pod.Env, "HOME=")
 	proxy := pod.start(netns.AsUser(proxyUID, "bin/supercluster", "proxy", "run", "web-0", "-n", "shop", "--service", "web", "--instance", "web-0",
 		"--engine", r.engines.caller,
 		"--token-file", "pod.token", "--transparent", "--status-listen", ":15021", "--min-drain", "0s", "--drain-timeout", "1h", "--probes",
 		`{"http": {"httpGet": {"port": 8080}, "timeoutSeconds": 30}, "tcp": {"tcpSocket": {"port": 25}, "timeoutSeconds": 30}}`)...)
 	r.await("^503 waiting for a binding", status("/ready"))
 	r.await(`cannot run as service "web"`, proxy.Output)
-	r.want("^200", status("/live")())
+	r.Want("^200", status("/live")())
 	dc.apply("{kind: namespace, name: shop}\n---\n"+instance, node.IP4) // the address of an earlier pod
 	dc.sh("umask 077; supercluster token create --timeout 1m web --service web -n shop > new.token; chown %d new.token; mv new.token pod.token", proxyUID)
 	r.await("^200", status("/ready"))
 	dc.apply(instance, pod.IP4)
 
 	pod.serveTCP("127.0.0.1:25", "private")
-	r.want("^503 .*refused", status("/probe/tcp")())
+	r.Want("^503 .*refused", status("/probe/tcp")())
 	pod.serveHTTP(":8080", "web")
-	r.want("^200 ok\n$", status("/probe/http")())
-	r.want("^200 ok\n$", node.get(pod.at6(15021)+"/probe/http")())
+	r.Want("^200 ok\n$", status("/probe/http")())
+	r.Want("^200 ok\n$", node.get(pod.at6(15021)+"/probe/http")())
 
 	r.await("^200 web", node.get(pod.at4(15008)))
 	open := node.awaitKeptAlive(pod.at4(8080))
-	r.want("cannot find the secret", pod.try("%s", strings.Join(netns.AsUser(proxyUID+1, "supercluster proxy drain --timeout 1m"), " ")))
+	r.Want("cannot find the secret", pod.try("%s", strings.Join(netns.AsUser(proxyUID+1, "supercluster proxy drain --timeout 1m"), " ")))
 	pod.sh("supercluster proxy drain --timeout 1m")
-	r.want("^503 draining", status("/ready")())
+	r.Want("^503 draining", status("/ready")())
 	r.await("^200 close=true", open)
-	r.want("^200 web", node.get(pod.at4(8080))())
+	r.Want("^200 web", node.get(pod.at4(8080))())
 
 	// The application makes a last call, whose connection is never closed.
 	node.serveTCP(":25", "outside")
 	pod.holdOpen(node.at4(25), "outside")()
-	r.must(proxy.Cmd.Process.Signal(syscall.SIGTERM))
-	wait.For(r.t, patience, "the sidecar to exit", proxy.Exited)
+	r.Must(proxy.Cmd.Process.Signal(syscall.SIGTERM))
+	wait.For(r.T, patience, "the sidecar to exit", proxy.Exited)
 }
 
 // awaitGoAway sends HTTP/2 requests, which must all succeed, until the client has opened a second connection.
 func (h *host) awaitGoAway(address string) {
-	h.t.Helper()
+	h.Helper()
 	var dials atomic.Int32
 	transport := &http.Transport{Protocols: &http.Protocols{}, DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		dials.Add(1)
@@ -68,13 +68,13 @@ func (h *host) awaitGoAway(address string) {
 	}}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	defer transport.CloseIdleConnections()
-	wait.For(h.t, patience, "a second connection", func() bool {
-		req, err := http.NewRequestWithContext(h.t.Context(), http.MethodGet, "http://web", nil)
-		h.must(err)
+	wait.For(h.T, patience, "a second connection", func() bool {
+		req, err := http.NewRequestWithContext(h.Context(), http.MethodGet, "http://web", nil)
+		h.Must(err)
 		res, err := transport.RoundTrip(req)
-		h.must(err)
-		h.must(res.Body.Close())
-		h.want("^200", res.Status)
+		h.Must(err)
+		h.Must(res.Body.Close())
+		h.Want("^200", res.Status)
 		return dials.Load() > 1
 	})
 }
@@ -96,6 +96,6 @@ func TestLifecycle_InvalidFlags(t *testing.T) {
 		{"drain", "cannot reach the proxy"},
 		{"install missing", "cannot install"},
 	} {
-		h.want("(?s)"+c[1]+".*failed: exit status", h.try("supercluster proxy %s", c[0]))
+		h.Want("(?s)"+c[1]+".*failed: exit status", h.try("supercluster proxy %s", c[0]))
 	}
 }

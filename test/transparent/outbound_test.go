@@ -23,7 +23,7 @@ type keptConn struct {
 }
 
 func (h *host) keep(address string) keptConn {
-	h.t.Helper()
+	h.Helper()
 	conn := h.openConnection(address)
 	return keptConn{conn, bufio.NewReader(conn)}
 }
@@ -98,7 +98,7 @@ func testOutbound(r *rig) {
 	s.keepsTheChosenInstance()
 	s.deniesOtherDestinations()
 	// Envoy would log this for every address in every update.
-	s.want("^$", regexp.MustCompile(`.*CidrRange.*work-in-progress`).FindString(caller.Output()))
+	s.Want("^$", regexp.MustCompile(`.*CidrRange.*work-in-progress`).FindString(caller.Output()))
 }
 
 func (s outboundScene) matchesAddressAndPort() {
@@ -121,17 +121,17 @@ func (s outboundScene) matchesAddressAndPort() {
 	for _, host := range []string{"api", "Example.COM.:81"} {
 		s.await("^200 "+regexp.QuoteMeta(host)+"$", s.web.get("10.96.0.2:443", "Host", host))
 	}
-	s.want("^200 ", s.web.keep("10.96.0.2:443").request("GET / HTTP/1.0"))
+	s.Want("^200 ", s.web.keep("10.96.0.2:443").request("GET / HTTP/1.0"))
 
 	for _, address := range []string{"127.0.0.1:15001", "[::1]:15001", "240.0.0.9:443"} {
-		s.want(notForwarded, s.web.greeting(address)())
+		s.Want(notForwarded, s.web.greeting(address)())
 	}
 	if s.engines.caller == builtin {
 		s.await(`listener_rejected_total.*outbound\.default\.web.* 3\n`, s.web.get("127.0.0.1:19000/metrics"))
 		return
 	}
 	clusters := s.await("outbound:pass", s.web.get("127.0.0.1:19000/clusters"))
-	s.want("^$", regexp.MustCompile(`outbound:pass::(127|240|\[::1).*`).FindString(clusters))
+	s.Want("^$", regexp.MustCompile(`outbound:pass::(127|240|\[::1).*`).FindString(clusters))
 }
 
 // keepsConnections relies on a drain time of 0, with which Envoy closes the connections of a changed chain at once.
@@ -139,10 +139,10 @@ func (s outboundScene) keepsConnections() {
 	var open []keptConn
 	for _, address := range []string{"10.96.0.1:33", s.api.at4(3306), s.plain.at4(25), s.plain.at4(443)} {
 		open = append(open, s.web.keep(address))
-		s.want(`^\w+$`, readWord(open[len(open)-1]))
+		s.Want(`^\w+$`, readWord(open[len(open)-1]))
 	}
 	socket := s.web.keep("10.96.0.2:443")
-	s.want("^101 ", socket.request("GET / HTTP/1.1\r\nHost: site\r\nConnection: Upgrade\r\nUpgrade: websocket"))
+	s.Want("^101 ", socket.request("GET / HTTP/1.1\r\nHost: site\r\nConnection: Upgrade\r\nUpgrade: websocket"))
 
 	s.sh(`supercluster service register --timeout 1m api --id api-2 --address 10.0.0.201 --port 8080 --sidecar-port 21000 --check ttl:1s
 		supercluster service register --timeout 1m api --id api-4 --address 10.0.0.202 --port 8080 --sidecar-port 21000 --check ttl:1s
@@ -151,7 +151,7 @@ func (s outboundScene) keepsConnections() {
 	s.apply("{kind: frontend, name: late, addresses: [%s], ports: [{port: 26}]}", s.plain.IP4)
 	s.await("^mail$", s.web.greeting(s.plain.at4(26)))
 
-	s.must(s.server.Kill())
+	s.Must(s.server.Kill())
 	s.start("supercluster", "server", "--config", "dc1.yaml")
 	s.await("web-1", func() string { return s.try("supercluster proxy ls") })
 
@@ -159,7 +159,7 @@ func (s outboundScene) keepsConnections() {
 	s.apply(unusableLog)
 	s.apply("{kind: frontend, name: late, addresses: [%s], ports: [{port: 27}]}", s.plain.IP4)
 	s.await("^mail$", s.web.greeting(s.plain.at4(27)))
-	s.want("^open$", socket.echo("open"))
+	s.Want("^open$", socket.echo("open"))
 	s.apply("{kind: telemetry, name: log, target: {kind: namespace}, access_log: {to: /dev/stdout}}")
 	if s.engines.caller == envoy {
 		s.await("^failed", func() string { return socket.echo("open") })
@@ -169,7 +169,7 @@ func (s outboundScene) keepsConnections() {
 		open = append(open, socket)
 	}
 	for _, conn := range open {
-		s.want("^open$", conn.echo("open"))
+		s.Want("^open$", conn.echo("open"))
 	}
 }
 
@@ -196,7 +196,7 @@ func (s outboundScene) appliesPolicies() {
 	// A client must not stay on a connection to an instance that is gone.
 	const get = "GET / HTTP/1.1\r\nHost: site"
 	conn := s.web.keep(s.plain.at4(8080))
-	s.want("^200 site close=false", conn.request(get))
+	s.Want("^200 site close=false", conn.request(get))
 	s.sh("supercluster service deregister --timeout 1m site site-1")
 	s.await("^503 no service at this address\n close=true", func() string { return conn.request(get) })
 	s.sh("supercluster delete --timeout 1m access all")
@@ -210,7 +210,7 @@ func (s outboundScene) keepsTheChosenInstance() {
 	peer := s.newHost()
 	peer.serveHTTP(":8080", "api-3")
 	// It is not ready, since it never sends a heartbeat. Its host has no IPv6.
-	s.must(peer.Sysctl("ipv6/conf/all/disable_ipv6", "1"))
+	s.Must(peer.Sysctl("ipv6/conf/all/disable_ipv6", "1"))
 	s.sh("supercluster service register --timeout 1m api --id api-3 --address %s --port 8080 --sidecar-port 21001 --check ttl:1s", peer.IP4)
 	s.apply(unusableLog) // which must not keep a new sidecar from starting
 	peer.sidecar("api-3", "api", "--instance", "api-3")
@@ -224,11 +224,11 @@ func (s outboundScene) deniesOtherDestinations() {
 	const deny = `{kind: mesh, name: web, target: {kind: service, name: web}, outbound: deny, outbound_networks: ["::/0"]}`
 	s.await("listener outbound", func() string { return s.try("echo '%s' | supercluster apply --dry-run --diff -f -", deny) })
 	denied, allowed := s.web.keep(s.plain.at4(443)), s.web.keep(s.plain.at4(25))
-	s.want("^outside mail$", readWord(denied)+" "+readWord(allowed))
+	s.Want("^outside mail$", readWord(denied)+" "+readWord(allowed))
 	s.apply(deny)
 	s.await(notForwarded, s.web.greeting(s.plain.at4(443)))
 	s.await("^failed", func() string { return denied.echo("open") })
-	s.want("^open$", allowed.echo("open"))
+	s.Want("^open$", allowed.echo("open"))
 	s.await("^outside$", s.web.greeting(s.plain.at6(443)))
 	s.await("^mail$", s.web.greeting(s.plain.at4(25)))
 	s.await("^200 api-1 from web$", s.web.get("[fd00::1]:443"))

@@ -28,20 +28,20 @@ func newRulesRig(t *testing.T) (h, peer *host) {
 
 // greetedBy checks which server answers on a port of another host, over IPv4 and IPv6.
 func (h *host) greetedBy(name string, to *host, port int) {
-	h.t.Helper()
-	h.want("^"+name+"$", h.greeting(to.at4(port))())
-	h.want("^"+name+"$", h.greeting(to.at6(port))())
+	h.Helper()
+	h.Want("^"+name+"$", h.greeting(to.at4(port))())
+	h.Want("^"+name+"$", h.greeting(to.at6(port))())
 }
 
 // holdOpen connects to serveTCP, and returns a function that checks that the connection still works.
 func (h *host) holdOpen(address, name string) func() {
-	h.t.Helper()
+	h.Helper()
 	conn := h.openConnection(address)
-	h.want("^"+name+"$", readWord(conn))
+	h.Want("^"+name+"$", readWord(conn))
 	return func() {
-		h.t.Helper()
+		h.Helper()
 		fmt.Fprintln(conn, "alive")
-		h.want("^alive$", readWord(conn))
+		h.Want("^alive$", readWord(conn))
 	}
 }
 
@@ -64,13 +64,13 @@ func TestRedirect_Exclusions(t *testing.T) {
 	h.greetedBy("excluded", excluded, 80)
 	excluded.greetedBy("inbound", h, 80)
 	h.greetedBy("app", h, 80)
-	h.want("^app app$", h.greeting("127.0.0.2:80")()+" "+h.greeting("[::1]:80")())
+	h.Want("^app app$", h.greeting("127.0.0.2:80")()+" "+h.greeting("[::1]:80")())
 	as := func(uid, gid int) string {
 		return h.sh("setpriv --reuid %d --regid %d --clear-groups bash -c 'head -1 < /dev/tcp/%s/80'", uid, gid, peer.IP4)
 	}
-	h.want("^peer\npeer\noutbound\n$", as(proxyUID, 1)+as(2000, 1)+as(2001, proxyUID))
+	h.Want("^peer\npeer\noutbound\n$", as(proxyUID, 1)+as(2000, 1)+as(2001, proxyUID))
 	h.redirect("--proxy-gid 7")
-	h.want("^peer\noutbound\noutbound\n$", as(proxyUID, 7)+as(proxyUID, 1)+as(2000, 7))
+	h.Want("^peer\noutbound\noutbound\n$", as(proxyUID, 7)+as(proxyUID, 1)+as(2000, 7))
 }
 
 func TestRedirect_DryRunEqualsTheInstalledRules(t *testing.T) {
@@ -92,12 +92,12 @@ func TestRedirect_DryRunEqualsTheInstalledRules(t *testing.T) {
 			t.Fatalf("%s: the dry run changed the rules", flags)
 		}
 		var result struct{ Rules string }
-		h.must(json.Unmarshal([]byte(h.sh("supercluster proxy redirect -o json %s", flags)), &result))
+		h.Must(json.Unmarshal([]byte(h.sh("supercluster proxy redirect -o json %s", flags)), &result))
 		if got, want := h.sh("nft list ruleset"), peer.sh("nft -f rules.nft; nft list ruleset"); got != want || result.Rules != script {
 			t.Fatalf("%s installs\n%s\nand reports\n%s\nbut nft installs\n%s", flags, got, result.Rules, want)
 		}
 	}
-	h.want(`^table inet other {\s*}\s*$`, h.sh("nft list ruleset"))
+	h.Want(`^table inet other {\s*}\s*$`, h.sh("nft list ruleset"))
 	peer.greetedBy("app", h, 80)
 }
 
@@ -117,9 +117,9 @@ func TestRedirect_DockerHost(t *testing.T) {
 	h, peer := newRulesRig(t)
 	container := h.bareHost()
 	container.serveTCP(":80", "container")
-	h.must(h.Sysctl("ipv4/ip_forward", "1"))
-	h.must(h.Sysctl("ipv6/conf/all/forwarding", "1"))
-	h.must(container.IP("route add "+peer.IP4+" via "+h.IP4, "route add "+peer.IP6+" via "+h.IP6))
+	h.Must(h.Sysctl("ipv4/ip_forward", "1"))
+	h.Must(h.Sysctl("ipv6/conf/all/forwarding", "1"))
+	h.Must(container.IP("route add "+peer.IP4+" via "+h.IP4, "route add "+peer.IP6+" via "+h.IP6))
 	h.redirect("--exclude-inbound-port 8081")
 	h.sh(`nft 'table inet docker {
 		chain published { type nat hook prerouting priority -100; tcp dport 8080-8081 dnat ip to %s; }
@@ -127,10 +127,10 @@ func TestRedirect_DockerHost(t *testing.T) {
 		chain routing { type filter hook output priority 0; icmp type redirect drop; icmpv6 type nd-redirect drop; }
 	}'`, container.at4(80))
 	container.greetedBy("peer", peer, 80)
-	h.want("^inbound$", peer.greeting(h.at4(8080))())
-	h.want("^container$", peer.greeting(h.at4(8081))())
+	h.Want("^inbound$", peer.greeting(h.at4(8080))())
+	h.Want("^container$", peer.greeting(h.at4(8081))())
 	h.redirect("--allow-inbound-port 80")
-	h.want("refused$", peer.greeting(h.at4(8080))())
+	h.Want("refused$", peer.greeting(h.at4(8080))())
 }
 
 func TestRedirect_FailsClosed(t *testing.T) {
@@ -145,30 +145,30 @@ func TestRedirect_FailsClosed(t *testing.T) {
 
 func TestRedirect_IgnoresUDPAndDisabledIPv6(t *testing.T) {
 	h, peer := newRulesRig(t)
-	h.must(h.Sysctl("ipv6/conf/all/disable_ipv6", "1"))
+	h.Must(h.Sysctl("ipv6/conf/all/disable_ipv6", "1"))
 	h.redirect("--exclude-network 2001:db8::/32")
-	h.want("^outbound$", h.greeting(peer.at4(53))())
+	h.Want("^outbound$", h.greeting(peer.at4(53))())
 	peer.redirect()
 	var server *net.UDPConn
-	h.must(peer.Inside(func() (err error) {
+	h.Must(peer.Inside(func() (err error) {
 		server, err = net.ListenUDP("udp", &net.UDPAddr{Port: 53})
 		return err
 	}))
 	defer server.Close()
 	h.sh("echo query > /dev/udp/%s/53", peer.IP4)
-	h.must(server.SetReadDeadline(time.Now().Add(patience)))
+	h.Must(server.SetReadDeadline(time.Now().Add(patience)))
 	_, err := server.Read(make([]byte, 16))
-	h.must(err)
+	h.Must(err)
 }
 
 func TestRedirect_ProtectsSSH(t *testing.T) {
 	h, peer := newRulesRig(t)
 	const command = "supercluster proxy redirect --proxy-uid 1337"
 	h.serveTCP(h.at4(2222), "ssh")
-	h.want("add --exclude-inbound-port 2222,", h.try("SSH_CONNECTION='%s 50000 %s 2222' %s", peer.IP4, h.IP4, command))
+	h.Want("add --exclude-inbound-port 2222,", h.try("SSH_CONNECTION='%s 50000 %s 2222' %s", peer.IP4, h.IP4, command))
 	h.serveTCP(":22", "ssh")
-	h.want("add --exclude-inbound-port 22,", h.try(command))
-	h.want("warning: .* SSH", h.sh(command+" --dry-run"))
+	h.Want("add --exclude-inbound-port 22,", h.try(command))
+	h.Want("warning: .* SSH", h.sh(command+" --dry-run"))
 	peer.greetedBy("ssh", h, 22)
 	h.redirect("--exclude-inbound-port 20-25")
 	peer.greetedBy("ssh", h, 22)
@@ -194,10 +194,10 @@ func TestRedirect_ErrorsChangeNothing(t *testing.T) {
 		{"--proxy-uid 1 -o xml", "--output: "},
 		{"--remove --exclude-uid 1", "removes all rules"},
 	} {
-		h.want("(?s)"+c[1]+".*exit status 2$", h.try("supercluster proxy redirect %s", c[0]))
+		h.Want("(?s)"+c[1]+".*exit status 2$", h.try("supercluster proxy redirect %s", c[0]))
 	}
 	unprivileged := strings.Join(netns.AsUser(proxyUID, "supercluster proxy redirect --proxy-uid 1"), " ")
-	h.want("(?s)requires the capability NET_ADMIN.*failed", h.try("%s", unprivileged))
+	h.Want("(?s)requires the capability NET_ADMIN.*failed", h.try("%s", unprivileged))
 	h.sh("%s --dry-run", unprivileged)
 	if after := h.sh("nft list ruleset"); after != before {
 		t.Errorf("the rules changed to\n%s", after)
@@ -224,9 +224,9 @@ func TestRedirect_KeepsBlockedPortsClosed(t *testing.T) {
 		"input priority 10; ct status dnat accept; tcp dport 80 reject with tcp reset", // as in firewalld
 	} {
 		h.sh("nft flush ruleset; nft 'table inet firewall { chain incoming { type filter hook %s; }; }'", chain)
-		h.want("(?s)chain incoming of table firewall.*--allow-inbound-port.*exit status 2$", h.try(command))
+		h.Want("(?s)chain incoming of table firewall.*--allow-inbound-port.*exit status 2$", h.try(command))
 	}
-	h.want("warning: .* firewall", h.sh(command+" --dry-run"))
+	h.Want("warning: .* firewall", h.sh(command+" --dry-run"))
 	peer.greetedBy("failed: .*refused", h, 80)
 
 	h.serveTCP(":81", "app")

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/region/record"
+	"supercluster/test/shell"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/netns"
 	"supercluster/test/testutil/procs"
@@ -36,9 +36,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // rig is an isolated network. Its hosts share a working directory.
 type rig struct {
-	t       *testing.T
+	shell.Shell
 	network *netns.Network
-	group   *procs.Group
 	engines engines
 }
 
@@ -56,43 +55,27 @@ func newRig(t *testing.T) *rig {
 	if errors.Is(err, os.ErrPermission) {
 		need.Missing(t, "network namespaces require CAP_SYS_ADMIN: %v", err)
 	}
-	r := &rig{t: t, network: network, engines: engines{envoy, envoy}}
-	r.must(err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(network.Close)
 	dir, err := os.MkdirTemp("/tmp", "transparent-") // the proxy's user may be unable to enter TMPDIR
-	r.must(err)
-	r.group = &procs.Group{Dir: dir}
-	t.Cleanup(r.group.Close)
-	r.must(os.Chmod(r.group.Dir, 0o755))
-	r.must(netns.ShareProgram(binary, r.path("supercluster")))
-	r.must(os.Mkdir(r.path("tmp"), 0o700))
-	r.must(os.Chown(r.path("tmp"), proxyUID, proxyUID))
+	r := &rig{Shell: shell.New(t, &procs.Group{Dir: dir}, 2*patience), network: network, engines: engines{envoy, envoy}}
+	r.Must(err)
+	t.Cleanup(r.Group.Close)
+	r.Must(os.Chmod(r.Group.Dir, 0o755))
+	r.Must(netns.ShareProgram(binary, r.Path("supercluster")))
+	r.Must(os.Mkdir(r.Path("tmp"), 0o700))
+	r.Must(os.Chown(r.Path("tmp"), proxyUID, proxyUID))
 	return r
-}
-
-func (r *rig) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
-
-func (r *rig) path(name string) string { return filepath.Join(r.group.Dir, name) }
-
-// want requires a text to match a regular expression.
-func (r *rig) want(pattern, got string) {
-	r.t.Helper()
-	if !regexp.MustCompile(pattern).MatchString(got) {
-		r.t.Fatalf("got %q, want %q", got, pattern)
-	}
 }
 
 // await waits until the result of get matches a regular expression, and returns it.
 func (r *rig) await(pattern string, get func() string) (got string) {
-	r.t.Helper()
+	r.Helper()
 	want := regexp.MustCompile(pattern)
 	wait.WithBackoff(2*patience, func() bool { got = get(); return want.MatchString(got) })
-	r.want(pattern, got)
+	r.Want(pattern, got)
 	return got
 }
 
@@ -100,21 +83,21 @@ func (r *rig) await(pattern string, get func() string) (got string) {
 type host struct {
 	*netns.Host
 	*rig
-	// env is the environment of its programs.
-	env []string
+	// Shell runs programs on the host.
+	shell.Shell
 	// region is nil for a host that uses no server.
 	region *region
 }
 
 // bareHost adds a host that uses no server.
 func (r *rig) bareHost() *host {
-	r.t.Helper()
+	r.Helper()
 	h, err := r.network.Add()
-	r.must(err)
-	return &host{Host: h, rig: r, env: []string{
-		"PATH=" + r.group.Dir + ":" + os.Getenv("PATH") + ":/usr/sbin", "HOME=" + r.group.Dir, "TMPDIR=" + r.path("tmp"),
-		"GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
-	}}
+	r.Must(err)
+	own := r.Shell
+	own.Enter = h.Inside
+	own.Env = slices.Concat(r.Env, []string{"PATH=" + r.Group.Dir + ":" + os.Getenv("PATH") + ":/usr/sbin", "TMPDIR=" + r.Path("tmp")})
+	return &host{Host: h, rig: r, Shell: own}
 }
 
 // at4 and at6 return an address of the host with a port.
@@ -123,7 +106,7 @@ func (h *host) at6(port int) string { return net.JoinHostPort(h.IP6, fmt.Sprint(
 
 // try runs a shell script as root, and returns its output. If it fails, the output ends with "failed: exit status N".
 func (h *host) try(format string, args ...any) string {
-	out, err := h.script(fmt.Sprintf(format, args...))
+	out, err := h.Script(fmt.Sprintf(format, args...))
 	if err != nil {
 		out += "failed: " + err.Error()
 	}
@@ -132,37 +115,20 @@ func (h *host) try(format string, args ...any) string {
 
 // sh runs a shell script that must succeed, and returns its output.
 func (h *host) sh(format string, args ...any) string {
-	h.t.Helper()
+	h.Helper()
 	script := fmt.Sprintf(format, args...)
-	out, err := h.script(script)
+	out, err := h.Script(script)
 	if err != nil {
-		h.t.Fatalf("on %s: %s\n%v\n%s", h.IP4, script, err, out)
+		h.Fatalf("on %s: %s\n%v\n%s", h.IP4, script, err, out)
 	}
 	return out
 }
 
-func (h *host) script(text string) (string, error) {
-	ctx, cancel := context.WithTimeout(h.t.Context(), 2*patience)
-	defer cancel()
-	var out strings.Builder
-	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", text)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = h.group.Dir, h.env, &out, &out, patience
-	err := h.Inside(cmd.Run)
-	return out.String(), err
-}
-
-// start runs a program until the test ends, and logs its output if the test has failed.
+// start runs a program, and kills it when the test ends.
 func (h *host) start(args ...string) (p *procs.Process) {
-	h.t.Helper()
-	h.must(h.Inside(func() (err error) {
-		p, err = h.group.Start(h.IP4, slices.Concat([]string{"env", "-i"}, h.env, args)...)
-		return err
-	}))
-	h.t.Cleanup(func() {
-		if h.must(p.Kill()); h.t.Failed() {
-			h.t.Logf("on %s: %s\n%s", h.IP4, strings.Join(args, " "), p.Tail())
-		}
-	})
+	h.Helper()
+	p = h.Start(h.IP4, args...)
+	h.Cleanup(func() { h.Must(p.Kill()) })
 	return p
 }
 
@@ -179,36 +145,36 @@ identity: {dir: %[1]s-identity}, secrets: {key: %[1]s.key}}`
 
 // newRegion adds a host, and starts a region of one server on it.
 func (r *rig) newRegion(name string) *region {
-	r.t.Helper()
+	r.Helper()
 	if testing.Short() {
-		r.t.Skip("SKIP: it takes several seconds: run it without -short")
+		r.Skip("SKIP: it takes several seconds: run it without -short")
 	}
 	g := &region{host: r.bareHost()}
-	if _, err := os.Stat(r.path("envoy")); err != nil {
+	if _, err := os.Stat(r.Path("envoy")); err != nil {
 		envoy := procs.FindEnvoy("", "../..")
 		if envoy == "" {
-			need.Missing(r.t, "Envoy is missing: run `tools/install.sh`")
+			need.Missing(r.T, "Envoy is missing: run `tools/install.sh`")
 		}
-		r.must(netns.ShareProgram(envoy, r.path("envoy")))
+		r.Must(netns.ShareProgram(envoy, r.Path("envoy")))
 		g.sh("supercluster tls ca --out tls; supercluster tls issue ops --out tls; install -m 644 tls/ca.pem ca.pem")
 	}
 	g.sh(`supercluster tls issue %[1]s --host %[2]s --out tls; supercluster region init --name %[1]s --out %[1]s-identity
 		umask 077; head -c 32 /dev/urandom | base64 > %[1]s.key`, name, g.IP4)
-	r.must(os.WriteFile(r.path(name+".yaml"), fmt.Appendf(nil, serverConfig, name, g.IP4), 0o600))
+	r.Write(name+".yaml", fmt.Sprintf(serverConfig, name, g.IP4))
 	g.server = g.start("supercluster", "server", "--config", name+".yaml", "--bootstrap")
 	g.use(g)
-	g.env = append(g.env, "SUPERCLUSTER_CERT=tls/ops.pem", "SUPERCLUSTER_KEY=tls/ops.key")
+	g.Env = append(g.Env, "SUPERCLUSTER_CERT=tls/ops.pem", "SUPERCLUSTER_KEY=tls/ops.key")
 	r.await(fmt.Sprintf(`"feature_level": *%d`, record.FeatureLevel), func() string { return g.try("supercluster status -o json") })
 	return g
 }
 
 func (h *host) use(g *region) {
-	h.region, h.env = g, append(h.env, "SUPERCLUSTER_SERVER="+g.at4(8502), "SUPERCLUSTER_CA="+h.path("ca.pem"))
+	h.region, h.Env = g, append(h.Env, "SUPERCLUSTER_SERVER="+g.at4(8502), "SUPERCLUSTER_CA="+h.Path("ca.pem"))
 }
 
 // newHost adds a host whose programs use the region's server. It has no credential.
 func (g *region) newHost() *host {
-	g.t.Helper()
+	g.Helper()
 	h := g.bareHost()
 	h.use(g)
 	return h
@@ -216,25 +182,25 @@ func (g *region) newHost() *host {
 
 // apply writes documents.
 func (g *region) apply(format string, args ...any) {
-	g.t.Helper()
+	g.Helper()
 	g.sh("supercluster apply --timeout 1m -f - <<'END'\n%s\nEND", fmt.Sprintf(format, args...))
 }
 
 // join shares the default tenant with another region.
 func (g *region) join(other *region) {
-	g.t.Helper()
+	g.Helper()
 	other.sh("supercluster federation invite --timeout 1m --share default --out %s.invitation", g.IP4)
 	g.sh("supercluster federation join --timeout 1m %s.invitation", g.IP4)
 }
 
 // resolve waits until the region's DNS server has an address for a name. The family is "ip4" or "ip6".
 func (g *region) resolve(family, name string) string {
-	g.t.Helper()
+	g.Helper()
 	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return g.Dial(ctx, network, g.at4(8600))
 	}}
 	return g.await(`^[0-9a-f.:]+$`, func() string {
-		found, err := resolver.LookupIP(g.t.Context(), family, name+".")
+		found, err := resolver.LookupIP(g.Context(), family, name+".")
 		if err != nil {
 			return err.Error()
 		}
@@ -244,13 +210,13 @@ func (g *region) resolve(family, name string) string {
 
 // redirect installs the rules, with further flags of `proxy redirect`.
 func (h *host) redirect(flags ...string) {
-	h.t.Helper()
+	h.Helper()
 	h.sh("supercluster proxy redirect --proxy-uid %d %s", proxyUID, strings.Join(flags, " "))
 }
 
 // startProxy starts `proxy run ID --service SERVICE` as the proxy's user, with a new token for that service.
 func (h *host) startProxy(id, service string, flags ...string) *procs.Process {
-	h.t.Helper()
+	h.Helper()
 	scope := ""
 	if i := slices.Index(flags, "-n"); i >= 0 {
 		scope = "-n " + flags[i+1]
@@ -263,15 +229,13 @@ func (h *host) startProxy(id, service string, flags ...string) *procs.Process {
 
 // awaitReady waits until `proxy run` reports that its ports are open.
 func (r *rig) awaitReady(p *procs.Process) {
-	r.t.Helper()
-	const ready = " is ready"
-	wait.WithBackoff(2*patience, func() bool { return p.Exited() || strings.Contains(p.Output(), ready) })
-	r.want(ready, p.Output())
+	r.Helper()
+	r.Prints(p, 0, " is ready")
 }
 
 // sidecar installs the rules, starts a transparent sidecar, and waits until it is ready.
 func (h *host) sidecar(id, service string, flags ...string) *procs.Process {
-	h.t.Helper()
+	h.Helper()
 	h.redirect()
 	p := h.startProxy(id, service, append([]string{"--transparent"}, flags...)...)
 	h.awaitReady(p)
@@ -280,20 +244,20 @@ func (h *host) sidecar(id, service string, flags ...string) *procs.Process {
 
 // serve runs a server for HTTP/1.1 and HTTP/2 on an address such as ":8080", until it is closed or the test ends.
 func (h *host) serve(address string, handler http.Handler) io.Closer {
-	h.t.Helper()
+	h.Helper()
 	l, err := h.Listen(address)
-	h.must(err)
+	h.Must(err)
 	s := &http.Server{Handler: handler, Protocols: &http.Protocols{}, ReadHeaderTimeout: patience}
 	s.Protocols.SetHTTP1(true)
 	s.Protocols.SetUnencryptedHTTP2(true)
 	go func() { _ = s.Serve(l) }()
-	h.t.Cleanup(func() { _ = s.Close() })
+	h.Cleanup(func() { _ = s.Close() })
 	return s
 }
 
 // serveHTTP answers with "NAME from CALLER". The caller is the service of the client's certificate, or "nobody".
 func (h *host) serveHTTP(address, name string) io.Closer {
-	h.t.Helper()
+	h.Helper()
 	return h.serve(address, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		caller := "nobody"
 		if _, id, ok := strings.Cut(req.Header.Get("X-Forwarded-Client-Cert"), "URI="); ok {
@@ -305,9 +269,9 @@ func (h *host) serveHTTP(address, name string) io.Closer {
 
 // serveTCP runs a server that speaks first: it sends its name in a line, and then echoes.
 func (h *host) serveTCP(address, name string) io.Closer {
-	h.t.Helper()
+	h.Helper()
 	l, err := h.Listen(address)
-	h.must(err)
+	h.Must(err)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {
@@ -317,13 +281,13 @@ func (h *host) serveTCP(address, name string) io.Closer {
 			}
 			running.Go(func() {
 				defer conn.Close()
-				defer context.AfterFunc(h.t.Context(), func() { _ = conn.Close() })()
+				defer context.AfterFunc(h.Context(), func() { _ = conn.Close() })()
 				fmt.Fprintln(conn, name)
 				_, _ = io.Copy(conn, conn)
 			})
 		}
 	})
-	h.t.Cleanup(func() { _ = l.Close(); running.Wait() })
+	h.Cleanup(func() { _ = l.Close(); running.Wait() })
 	return l
 }
 
@@ -332,7 +296,7 @@ func (h *host) serveTCP(address, name string) io.Closer {
 func (h *host) get(target string, headers ...string) func() string {
 	client := &http.Client{Timeout: patience / 2, Transport: &http.Transport{DialContext: h.Dial, DisableKeepAlives: true}}
 	return func() string {
-		req, err := http.NewRequestWithContext(h.t.Context(), http.MethodGet, "http://"+target, nil)
+		req, err := http.NewRequestWithContext(h.Context(), http.MethodGet, "http://"+target, nil)
 		if err != nil {
 			return "invalid: " + err.Error()
 		}
@@ -354,7 +318,7 @@ func (h *host) get(target string, headers ...string) func() string {
 // "failed: ERROR".
 func (h *host) greeting(address string) func() string {
 	return func() string {
-		ctx, cancel := context.WithTimeout(h.t.Context(), patience/2)
+		ctx, cancel := context.WithTimeout(h.Context(), patience/2)
 		defer cancel()
 		conn, err := h.Dial(ctx, "tcp", address)
 		if err != nil {

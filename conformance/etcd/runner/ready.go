@@ -2,9 +2,10 @@ package runner
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"os/exec"
 	"strconv"
-	"strings"
 
 	"go.etcd.io/etcd/tests/v3/framework/config"
 
@@ -13,7 +14,7 @@ import (
 
 // await waits until the node is ready and its etcd listener is healthy.
 func (n *node) await(ctx context.Context) error {
-	web := &http.Client{Transport: &http.Transport{TLSClientConfig: n.region.tls.Clone()}}
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: n.region.TLS()}}
 	defer web.CloseIdleConnections()
 	ok := func(ctx context.Context, url string) bool {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
@@ -23,8 +24,8 @@ func (n *node) await(ctx context.Context) error {
 		resp, err := web.Do(req)
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	}
-	readyz := strings.Replace(n.endpoint(), n.address["etcd"], n.address["http"], 1) + "/readyz"
-	return procs.WaitUntil(ctx, "node "+n.name, func(ctx context.Context) bool { return ok(ctx, readyz) }, n.process)
+	readyz := n.url("http") + "/readyz"
+	return procs.WaitUntil(ctx, "node "+n.process().Name, func(ctx context.Context) bool { return ok(ctx, readyz) }, n.process())
 }
 
 // prepare applies the quota of a test to the tenant.
@@ -32,5 +33,10 @@ func (r *region) prepare(ctx context.Context, cfg config.ClusterConfig) error {
 	if cfg.QuotaBackendBytes == 0 {
 		return nil
 	}
-	return r.command(ctx, "tenant", "quota", "default", "--max-bytes", strconv.FormatInt(cfg.QuotaBackendBytes, 10), "--server", r.nodes[0].address["grpc"])
+	quota := strconv.FormatInt(cfg.QuotaBackendBytes, 10)
+	out, err := exec.CommandContext(ctx, r.binary, "tenant", "quota", "default", "--max-bytes", quota, "--server", r.GRPC[0]).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("set the quota: %w: %s", err, out)
+	}
+	return nil
 }

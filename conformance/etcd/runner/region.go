@@ -2,151 +2,83 @@ package runner
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
 
-	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/tests/v3/framework/config"
 	"go.etcd.io/etcd/tests/v3/framework/interfaces"
 	"go.uber.org/zap"
 
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testca"
 )
 
-// operator is the name in the client certificate of a region with TLS.
-const operator = "operator.test"
-
-var listeners = []string{"raft", "etcd", "grpc", "http", "dns", "probe", "admin"}
-
 type region struct {
+	*procs.Region
 	t      testing.TB
 	binary string
-	group  *procs.Group
 	nodes  []*node
-	// tls is nil for a region without TLS.
-	tls *tls.Config
 
 	mu      sync.Mutex
 	clients []*clientv3.Client
 }
 
 type node struct {
-	region  *region
-	name    string
-	address map[string]string
-	args    []string
-	process *procs.Process
+	region *region
+	index  int
 }
 
-func newRegion(t testing.TB, cfg config.ClusterConfig) (_ *region, err error) {
-	r := &region{t: t, binary: os.Getenv(BinaryVariable)}
-	ports, err := procs.FreePorts(cfg.ClusterSize * len(listeners))
-	if err != nil {
+func startRegion(ctx context.Context, t testing.TB, cfg config.ClusterConfig) (_ *region, err error) {
+	r, place := &region{t: t, binary: os.Getenv(BinaryVariable)}, procs.Place{Etcd: true}
+	if cfg.ClientTLS != config.NoTLS || cfg.PeerTLS != config.NoTLS {
+		place.CA = testca.New()
+	}
+	if r.Region, err = procs.GroupFor(t).StartRegionAt(ctx, r.binary, cfg.ClusterSize, place); err != nil {
 		return nil, err
 	}
-	for i := range cfg.ClusterSize {
-		n := &node{region: r, name: "n" + strconv.Itoa(i+1), address: map[string]string{}}
-		for j, listener := range listeners {
-			n.address[listener] = "127.0.0.1:" + strconv.Itoa(ports[i*len(listeners)+j])
+	t.Cleanup(func() {
+		for i := 0; t.Failed() && i < len(r.Servers); i++ {
+			t.Logf("log of %s:\n%s", r.Nodes[i], r.Servers[i].Tail())
 		}
-		r.nodes = append(r.nodes, n)
-	}
-	r.group, err = procs.NewGroup()
-	return r, err
-}
-
-func (r *region) path(name string) string { return filepath.Join(r.group.Dir, name) }
-
-// command runs the CLI.
-func (r *region) command(ctx context.Context, args ...string) error {
-	if out, err := exec.CommandContext(ctx, r.binary, args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("supercluster %v: %w: %s", args, err, out)
-	}
-	return nil
-}
-
-// issueCertificates creates a CA, one certificate that all nodes share, and that of the client.
-func (r *region) issueCertificates(ctx context.Context) (err error) {
-	for _, args := range [][]string{{"ca"}, {"issue", "node", "--host", "127.0.0.1", "--host", "localhost"}, {"issue", operator}} {
-		if err := r.command(ctx, slices.Concat([]string{"tls"}, args, []string{"--out", r.group.Dir})...); err != nil {
-			return err
+		_ = r.Close() // the test has usually closed it
+	})
+	for i := range r.Nodes {
+		r.nodes = append(r.nodes, &node{region: r, index: i})
+		if err := r.nodes[i].await(ctx); err != nil {
+			return nil, err
 		}
 	}
-	r.tls, err = transport.TLSInfo{TrustedCAFile: r.path("ca.pem"), CertFile: r.path(operator + ".pem"), KeyFile: r.path(operator + ".key")}.ClientConfig()
-	return err
+	return r, r.prepare(ctx, cfg)
 }
 
-func (r *region) start(ctx context.Context, cfg config.ClusterConfig) error {
-	shared := []string{r.binary, "server", "--log-level", "warn"}
-	if cfg.ClientTLS != config.NoTLS || cfg.PeerTLS != config.NoTLS {
-		if err := r.issueCertificates(ctx); err != nil {
-			return err
-		}
-		shared = append(shared, "--tls-cert", r.path("node.pem"), "--tls-key", r.path("node.key"), "--tls-client-ca", r.path("ca.pem"), "--operator", operator)
-	}
-	for _, n := range r.nodes {
-		shared = append(shared, "--member", n.name+"="+n.address["raft"])
-	}
-	for _, n := range r.nodes {
-		n.args = slices.Concat(shared, []string{"--node", n.name, "--data-dir", r.path(n.name)})
-		for _, listener := range listeners {
-			n.args = append(n.args, "--"+listener, n.address[listener])
-		}
-		if err := n.launch("--bootstrap"); err != nil {
-			return err
-		}
-	}
-	for _, n := range r.nodes {
-		if err := n.await(ctx); err != nil {
-			return err
-		}
-	}
-	return r.prepare(ctx, cfg)
-}
+func (n *node) process() *procs.Process { return n.region.Servers[n.index] }
 
-func (n *node) launch(flags ...string) (err error) {
-	n.process, err = n.region.group.Start(n.name, slices.Concat(n.args, flags)...)
-	return err
-}
-
-func (n *node) tail() string {
-	if n.process == nil {
-		return ""
+// url returns the URL of a listener.
+func (n *node) url(listener string) string {
+	if n.region.TLS() != nil {
+		return "https://" + n.region.Listen[n.index][listener]
 	}
-	return n.process.Tail()
-}
-
-func (n *node) endpoint() string {
-	if n.region.tls != nil {
-		return "https://" + n.address["etcd"]
-	}
-	return "http://" + n.address["etcd"]
+	return "http://" + n.region.Listen[n.index][listener]
 }
 
 // Start restarts a stopped node, and waits until it serves.
 func (n *node) Start(ctx context.Context) error {
-	if err := n.launch(); err != nil {
+	if err := n.region.Restart(n.index); err != nil {
 		return err
 	}
 	return n.await(ctx)
 }
 
 // Stop stops the node.
-func (n *node) Stop() { n.process.Stop() }
+func (n *node) Stop() { n.process().Stop() }
 
 // Client returns a client of this node alone.
 func (n *node) Client() interfaces.Client {
-	c, err := n.region.Client(WithEndpoints([]string{n.endpoint()}))
+	c, err := n.region.Client(WithEndpoints([]string{n.url("etcd")}))
 	if err != nil {
 		n.region.t.Fatal(err)
 	}
@@ -164,14 +96,14 @@ func (r *region) Members() (members []interfaces.Member) {
 // Endpoints returns the URLs of the etcd listeners.
 func (r *region) Endpoints() (endpoints []string) {
 	for _, n := range r.nodes {
-		endpoints = append(endpoints, n.endpoint())
+		endpoints = append(endpoints, n.url("etcd"))
 	}
 	return endpoints
 }
 
 // Client returns a client that is closed with the region.
 func (r *region) Client(options ...config.ClientOption) (interfaces.Client, error) {
-	cfg := clientv3.Config{Endpoints: r.Endpoints(), TLS: r.tls, DialTimeout: 10 * time.Second, Logger: zap.NewNop()}
+	cfg := clientv3.Config{Endpoints: r.Endpoints(), TLS: r.TLS(), DialTimeout: 10 * time.Second, Logger: zap.NewNop()}
 	for _, option := range options {
 		option(&cfg)
 	}
@@ -189,7 +121,7 @@ func (r *region) Client(options ...config.ClientOption) (interfaces.Client, erro
 func (r *region) WaitLeader(t testing.TB) (leader int) {
 	clients := map[int]interfaces.Client{}
 	for i, n := range r.nodes {
-		if !n.process.Exited() {
+		if !n.process().Exited() {
 			clients[i] = n.Client()
 		}
 	}
@@ -221,10 +153,5 @@ func (r *region) Close() (err error) {
 		err = errors.Join(err, c.Close())
 	}
 	r.clients = nil
-	for _, n := range r.nodes {
-		if n.process != nil && !n.process.Exited() {
-			err = errors.Join(err, n.process.Kill())
-		}
-	}
-	return err
+	return errors.Join(err, r.KillAll())
 }

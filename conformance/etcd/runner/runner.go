@@ -28,18 +28,8 @@ func (Runner) NewCluster(ctx context.Context, t testing.TB, options ...config.Cl
 	if cfg.ClusterContext == unixSocket {
 		t.Fatal("SuperCluster does not listen on Unix sockets")
 	}
-	r, err := newRegion(t, cfg)
+	r, err := startRegion(ctx, t, cfg)
 	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		for i := 0; t.Failed() && i < len(r.nodes); i++ {
-			t.Logf("log of %s:\n%s", r.nodes[i].name, r.nodes[i].tail())
-		}
-		_ = r.Close() // the test has usually closed it
-		r.group.Close()
-	})
-	if err := r.start(ctx, cfg); err != nil {
 		t.Fatal(err)
 	}
 	return r

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testca"
 )
 
 // Region is one running region of ours: its processes and the gRPC address of the node that leads.
@@ -37,13 +38,18 @@ type Region struct {
 // Place is where a region runs, and what makes it a region among others. The zero Place is one region by itself, here.
 type Place struct {
 	Name     string // of the region; dc1 if empty
-	Identity string // folder of its identity; none if empty
+	Identity string // folder of its identity, which is created if it does not exist; none if empty
 	// Etcd makes the nodes serve the etcd API.
 	Etcd bool
 	// Host is the IP address of the HTTP and etcd listeners; loopback if empty. Another address requires TLS.
 	Host string
 	// Vault makes the nodes serve Vault's API.
 	Vault bool
+	// CA turns TLS on, with Operator as the operator. The folder of the group gets ca.pem, ops.pem and ops.key, so all
+	// regions of a group must have the same CA.
+	CA *testca.Authority
+	// Secrets gives the nodes a random key for secrets.
+	Secrets bool
 	// TLS is what clients use if Settings turn TLS on; nil: plaintext.
 	TLS *tls.Config
 	// Settings are further top-level keys of each node's configuration.
@@ -53,6 +59,7 @@ type Place struct {
 	// Reach gives the address under which node from finds node to, which listens on address; nil: that address.
 	Reach func(from, to int, address string) (string, error)
 	// Federation gives where node n listens for other regions, and where they reach it; for a region with an identity.
+	// nil: a free port of loopback.
 	Federation func(n int) (listen, public string, err error)
 	// Inside runs what starts processes and opens sockets, for example in a network namespace; nil: here.
 	Inside func(fn func() error) error
@@ -108,8 +115,9 @@ func (g *Group) StartRegion(ctx context.Context, binary string, n int) (*Region,
 
 // StartRegionAt is StartRegion at a place.
 func (g *Group) StartRegionAt(ctx context.Context, binary string, n int, place Place) (*Region, error) {
-	if place.Name == "" {
-		place.Name = "dc1"
+	place.Name, place.Host = cmp.Or(place.Name, "dc1"), cmp.Or(place.Host, "127.0.0.1")
+	if err := g.provide(ctx, binary, &place); err != nil {
+		return nil, err
 	}
 	var ports []int
 	err := place.inside(func() (err error) {
@@ -198,7 +206,7 @@ func (r *Region) configure(i int, ports []int, members map[string]string) (path 
 	for n, key := range []string{"raft", "grpc", "http", "dns", "probe", "admin"} {
 		listen[key] = loopback(ports[n])
 	}
-	host := cmp.Or(r.place.Host, "127.0.0.1")
+	host := r.place.Host
 	listen["http"] = net.JoinHostPort(host, fmt.Sprint(ports[2]))
 	if r.place.Etcd {
 		listen["etcd"] = net.JoinHostPort(host, fmt.Sprint(ports[6]))
