@@ -48,6 +48,13 @@ func TestCorpus(t *testing.T) {
 		"level6-sessions.txt":        func(t *testing.T) []record.Entry { return proposed(sessionHistory(t).kept) },
 		"level6-sessions-random.txt": randomSessionEntries,
 
+		"level6-lost-home.txt": lostHomeEntries(6),
+		"level7-lost-home.txt": lostHomeEntries(7),
+		"level8-lost-home.txt": lostHomeEntries(8),
+		"level6-healing.txt":   healingEntries(6),
+		"level7-healing.txt":   healingEntries(7),
+		"level8-healing.txt":   healingEntries(8),
+
 		"level9-destroy.txt": func(t *testing.T) []record.Entry { return proposed(destroyHistory(t, record.LevelSafeDefaults).kept) },
 	}
 	if *update {
