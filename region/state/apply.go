@@ -89,6 +89,7 @@ type machine struct {
 	entry  *record.Entry
 	limits limits
 	head   record.Head
+	rules  rules
 	out    Outcome
 
 	fed     *federation
@@ -127,7 +128,7 @@ func (m *machine) begin(index uint64) error {
 		return fault.New(fault.Unsupported, "log entry %d requires feature level %d; this version supports %d", index, need,
 			record.FeatureLevel).WithHint("upgrade this node to the version that the other nodes run, then restart it")
 	}
-	m.head.Level = max(m.head.Level, m.entry.Level)
+	m.raiseLevel(m.entry.Level)
 	n := len(m.entry.Ops)
 	m.out.Results = make([]record.Result, n)
 	m.outcomes = make([]byte, n)

@@ -57,7 +57,7 @@ func (m *machine) writePlan() error {
 
 // proposerOfPlan returns the replica whose audit log should have an entry for the planned changes, or 0.
 func (m *machine) proposerOfPlan() uint64 {
-	if m.head.Level < record.LevelSafeDefaults || m.plan.writer.Actor == "" || m.plan.home != [16]byte{} {
+	if !m.rules.storesProposers || m.plan.writer.Actor == "" || m.plan.home != [16]byte{} {
 		return 0
 	}
 	return m.entry.Replica
@@ -89,7 +89,7 @@ func (m *machine) writeVersion(c *change) error {
 	size, old := uint64(len(m.key)+len(m.row)), uint64(c.before.size)
 	var d delta
 	switch {
-	case k.Kind == record.KindEvent && m.head.Level >= record.LevelHardened:
+	case k.Kind == record.KindEvent && m.rules.eventsAreHistory:
 		d = delta{history: size} // no API deletes events, so they must not keep their namespace from being deleted
 	case c.record.Deleted:
 		d = delta{keys: ^uint64(0), bytes: -old, history: old + size}
@@ -104,7 +104,7 @@ func (m *machine) writeVersion(c *change) error {
 	if m.history(k.Kind) {
 		return m.keepHistory(c)
 	}
-	if c.record.Deleted && erases(k) && m.head.Level >= record.LevelSafeDefaults {
+	if c.record.Deleted && erases(k) && m.rules.erasesSecrets {
 		if err := m.erase(k); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 // stagedSuffix ends the name of version 0, in which a rotation keeps a value until it becomes a version. That destroys nothing.
 const stagedSuffix = "\x000000000000000000"
 
-// erases reports whether the deletion of a record also removes its values from the history, from LevelSafeDefaults on. These
+// erases reports whether the deletion of a record also removes its values from the history, under rules.erasesSecrets. These
 // records hold the data keys of secret versions. The metadata of a replica, whose name has no version, stays: a restored region
 // reads its history to learn that a secret was withdrawn.
 func erases(k record.Key) bool {

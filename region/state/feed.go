@@ -180,7 +180,7 @@ func (m *machine) peer(op *record.Op, r *record.Result) error {
 			return err
 		}
 	}
-	changed, err := restrictChannels(m.kv, m.head.Level, f)
+	changed, err := restrictChannels(m.kv, m.rules, f)
 	if err == nil && changed {
 		err = m.writeChannels(f)
 	}

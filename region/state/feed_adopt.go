@@ -26,7 +26,7 @@ func (m *machine) formerHome(ns *record.FederatedNamespace, b *record.Place, hom
 	switch now := ns.Home(b.Prefix); {
 	case now.Home != from && (now.Home != home || now.From != from):
 		refuse(r, record.StatusStale, "region %x is not the home of %q any more", b.From, b.Prefix)
-	case m.fed.row.Fence == record.FenceHealing && (m.head.Level < record.LevelRecovery || !b.Writer.Recovers()):
+	case m.fed.row.Fence == record.FenceHealing && (!m.rules.adoptsWhileHealing || !b.Writer.Recovers()):
 		refuse(r, record.StatusFenced, "the region heals from its peers; try again in a while")
 	default:
 		return from, nil

@@ -12,8 +12,8 @@ import (
 //
 // A healing region exports nothing, and compares the generations of its documents with those at its
 // peers. Its audiences are updated when it starts the next incarnation.
-func restrictChannels(r Reader, level uint32, f *federation) (changed bool, err error) {
-	if level < record.LevelRecovery || f.row.Fence == record.FenceHealing {
+func restrictChannels(r Reader, rules rules, f *federation) (changed bool, err error) {
+	if !rules.restrictsAudiences || f.row.Fence == record.FenceHealing {
 		return false, nil
 	}
 	regions, err := Regions(r)
@@ -43,7 +43,7 @@ func restrictChannels(r Reader, level uint32, f *federation) (changed bool, err 
 	return changed, nil
 }
 
-// AudiencesOutdated reports whether a channel admits a region that was removed below LevelRecovery.
+// AudiencesOutdated reports whether a channel admits a region that was removed before rules.restrictsAudiences applied.
 // Any OpPeer updates the audiences.
 func AudiencesOutdated(r Reader, self [16]byte) (bool, error) {
 	level, err := AppliedLevel(r)
@@ -61,7 +61,7 @@ func AudiencesOutdated(r Reader, self [16]byte) (bool, error) {
 	for i := range docs {
 		f.channels = append(f.channels, ownChannel{doc: docs[i]})
 	}
-	return restrictChannels(r, level, f)
+	return restrictChannels(r, regionRules(level), f)
 }
 
 // AppliedLevel returns the feature level of the region's state.

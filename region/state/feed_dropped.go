@@ -17,7 +17,7 @@ type lostCopies struct {
 // possible reports whether the snapshot that is being imported can lack records of its home.
 func (l lostCopies) possible() bool {
 	was := l.in.state.Position.Incarnation
-	return l.m.head.Level >= record.LevelRecovery && was > 0 && l.in.incarnation > was
+	return l.m.rules.keepsLostCopies && was > 0 && l.in.incarnation > was
 }
 
 // keep runs before a chunk is applied. gone are the keys that the chunk removes.
@@ -54,7 +54,7 @@ func (l lostCopies) keep(gone [][]byte, items []record.FeedItem) error {
 func (l lostCopies) replacedBy(item *record.FeedItem) (*record.Record, error) {
 	m, in := l.m, l.in
 	k, err := record.DecodeFeedKey(item.Key)
-	if err != nil || k.Regional && k.Kind != record.KindSuperseded || k.Kind.At(m.head.Level).Class == record.NeverLeaves {
+	if err != nil || k.Regional && k.Kind != record.KindSuperseded || m.rules.kind(k.Kind).Class == record.NeverLeaves {
 		return nil, nil
 	}
 	row, found, err := m.imported(in, item.Key)

@@ -30,7 +30,7 @@ func carriesVersion(key []byte) bool {
 // eraseLogged is called when a channel replaces or removes a record, with the sequence at which the record was last put. It
 // removes a secret version from that row, so that a log only has the versions that its channel still has.
 func (m *machine) eraseLogged(alias, channel uint32, s *record.FeedState, sequence uint64, key []byte) error {
-	if m.head.Level < record.LevelSafeDefaults || !carriesVersion(key) {
+	if !m.rules.erasesSecrets || !carriesVersion(key) {
 		return nil
 	}
 	at := record.AppendFeedLogKey(nil, alias, channel, sequence)

@@ -43,7 +43,7 @@ func (m *machine) exportPlan() error {
 		return nil
 	}
 	rec := record.FeedRecord{Revision: m.plan.revision, Writer: m.plan.writer, Trace: m.plan.trace}
-	if m.plan.request != "" && m.head.Level >= record.LevelMoves && slices.ContainsFunc(exports, func(e export) bool { return !e.key.Regional }) {
+	if m.plan.request != "" && m.rules.exportsRequests && slices.ContainsFunc(exports, func(e export) bool { return !e.key.Regional }) {
 		rec.SetRequest(m.plan.request, m.hash, m.plan.holds)
 	}
 	for i := range f.channels {
@@ -58,7 +58,7 @@ func (m *machine) exportPlan() error {
 // has no class.
 func (m *machine) exportOf(r *record.Record) (e export, ok bool, err error) {
 	e = export{local: r.Key, deleted: r.Deleted}
-	class, leaves := record.ClassOf(r.Key.Kind, m.head.Level)
+	class, leaves := m.rules.classOf(r.Key.Kind)
 	if class == record.NeverLeaves || r.Key.Scope > record.ScopeRegion {
 		return export{}, false, nil
 	}
@@ -206,7 +206,7 @@ func (m *machine) exportable() (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if e.class.Registers() && m.head.Level >= record.LevelRecovery {
+		if e.class.Registers() && m.rules.registersWhileHealing {
 			continue
 		}
 		if ok && (e.mine || e.deleted) && slices.ContainsFunc(m.fed.channels, func(c ownChannel) bool { return c.doc.Class == e.class }) {
@@ -226,7 +226,7 @@ func (m *machine) fencedOff(op *record.Op, r *record.Result) (bool, error) {
 		return false, err
 	}
 	off, err := m.exportable()
-	if !off && err == nil && m.head.Level >= record.LevelRecovery {
+	if !off && err == nil && m.rules.fencesSecrets {
 		off, err = withdrawsSecret(m.kv, m.plan.changes)
 	}
 	if off {
@@ -308,7 +308,7 @@ func (m *machine) backfillRecords(c *ownChannel, cursor []byte, most uint32, wan
 		if err != nil {
 			return nil, false, err
 		}
-		if class, _ := record.ClassOf(k.Kind, m.head.Level); class != c.doc.Class || k.Scope > record.ScopeRegion || !wanted(k.Kind) {
+		if class, _ := m.rules.classOf(k.Kind); class != c.doc.Class || k.Scope > record.ScopeRegion || !wanted(k.Kind) {
 			return afterKind(k), true, nil
 		}
 		rec, err := ownedRecord(k, revision, row)

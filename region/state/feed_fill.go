@@ -16,7 +16,7 @@ const secondPass = 0xff
 // inTwoPasses reports whether a backfill of several steps sends changes that admit more requests
 // after all others.
 func (m *machine) inTwoPasses(c *ownChannel) bool {
-	return m.head.Level >= record.LevelHardened && c.doc.Class == record.ClassConfig
+	return m.rules.backfillsInTwoPasses && c.doc.Class == record.ClassConfig
 }
 
 // backfillStep is the part of a backfill that one operation covers.

@@ -10,12 +10,12 @@ import (
 // such a home are hidden, but its imported rows are still stored. The remap that an adoption starts
 // passes them to handOver once, so that a later remap cannot bring back a deleted record.
 //
-// All methods do nothing below record.LevelRecovery.
+// All methods do nothing without rules.keepsFormerPeers.
 type formerPeers struct{ *machine }
 
 // keepDocument stores the document of a peer that is being removed, for its name.
 func (m formerPeers) keepDocument(alias uint32, b *record.Peer) error {
-	if !b.Removed || m.head.Level < record.LevelRecovery {
+	if !b.Removed || !m.rules.keepsFormerPeers {
 		return nil
 	}
 	doc, found, err := Get(m.kv, regionKey(b.RegionID), 0)
@@ -27,7 +27,7 @@ func (m formerPeers) keepDocument(alias uint32, b *record.Peer) error {
 
 // keepLink stores a tenant link that is about to change.
 func (m formerPeers) keepLink(alias uint32, b *record.Link) error {
-	if m.head.Level < record.LevelRecovery {
+	if !m.rules.keepsFormerPeers {
 		return nil
 	}
 	tenant, found, err := readLink(m.kv, alias, b.Remote)
@@ -39,7 +39,7 @@ func (m formerPeers) keepLink(alias uint32, b *record.Link) error {
 
 // beginAdoption notes an adoption in each channel of a former home whose records are hidden.
 func (m formerPeers) beginAdoption(b *record.Place, home, from uint32) error {
-	if home != AliasSelf || from == 0 || m.head.Level < record.LevelRecovery {
+	if home != AliasSelf || from == 0 || !m.rules.keepsFormerPeers {
 		return nil
 	}
 	g, _, err := readRegion(m.kv, from)
@@ -71,7 +71,7 @@ func (m formerPeers) pending(key []byte) ([]record.HiddenAdoption, error) {
 
 // adoptRows adds the rows of a remap step that pending adoptions cover to in.shown.
 func (m formerPeers) adoptRows(in *inbound, rows []importedRow, last bool) error {
-	if m.head.Level < record.LevelRecovery {
+	if !m.rules.keepsFormerPeers {
 		return nil
 	}
 	key := record.AppendHiddenAdoptionsKey(nil, in.alias, in.channel)
@@ -94,7 +94,7 @@ func (m formerPeers) adoptRow(in *inbound, a *record.HiddenAdoption, r *imported
 	}
 	k, keyErr := record.DecodeFeedKey(r.key)
 	entry, entryErr := record.DecodeFeedEntry(r.row.Entry)
-	kind, p := k.Kind.At(m.head.Level), ns.Home(k.Name)
+	kind, p := m.rules.kind(k.Kind), ns.Home(k.Name)
 	valid := keyErr == nil && entryErr == nil && k.Kind >= record.FirstDataKind && !k.Regional &&
 		kind.Scope == record.ScopePlaced && kind.Class != record.NeverLeaves
 	covered := k.Tenant == a.Remote && k.Namespace == ns.Namespace && p.Prefix == a.Prefix && p.Home == AliasSelf && p.From == in.alias

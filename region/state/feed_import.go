@@ -355,7 +355,7 @@ func (m *machine) importHead(in *inbound, head record.FeedHead, b *record.Import
 	before := s.Document
 	in.document(b.Document)
 	// The head that comes with another document may be signed with a new key, whatever its time.
-	renewed := len(b.Document) > 0 && m.head.Level >= record.LevelRecovery && !bytes.Equal(before, s.Document)
+	renewed := len(b.Document) > 0 && m.rules.renewsHeads && !bytes.Equal(before, s.Document)
 	if last, err := record.DecodeFeedHead(s.Head); err == nil && !renewed && len(b.Records) == 0 && last.Time >= head.Time {
 		return m.setFeedState(in.alias, in.channel, s) // an older head without records has no news
 	}

@@ -226,7 +226,7 @@ func (m *machine) setChannel(op *record.Op, r *record.Result) error {
 		return err
 	}
 	doc := b.Channel
-	if doc.Generation > 0 && m.entry.Level >= record.LevelDocuments {
+	if doc.Generation > 0 && m.rules.restoresDocuments {
 		return m.restoreChannel(f, op, r)
 	}
 	at := slices.IndexFunc(f.channels, func(c ownChannel) bool { return c.doc.ID == doc.ID })
@@ -287,7 +287,7 @@ func validChannel(c *record.Channel, f *federation, r *record.Result) bool {
 }
 
 func (m *machine) writeChannels(f *federation) error {
-	if _, err := restrictChannels(m.kv, m.head.Level, f); err != nil {
+	if _, err := restrictChannels(m.kv, m.rules, f); err != nil {
 		return err
 	}
 	docs := make([]record.Channel, len(f.channels))

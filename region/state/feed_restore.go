@@ -14,7 +14,7 @@ func (m *machine) restoreChannel(f *federation, op *record.Op, r *record.Result)
 	doc := op.SetChannel.Channel
 	at := slices.IndexFunc(f.channels, func(c ownChannel) bool { return c.doc.ID == doc.ID })
 	switch {
-	case at >= 0 && m.head.Level >= record.LevelSurvival && f.row.Fence == record.FenceHealing && f.channels[at].doc.YieldsTo(&doc):
+	case at >= 0 && m.rules.replacesChannels && f.row.Fence == record.FenceHealing && f.channels[at].doc.YieldsTo(&doc):
 		if ok, err := m.vacateChannel(f, at, &doc, r); !ok {
 			return err
 		}

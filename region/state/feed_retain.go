@@ -10,11 +10,11 @@ import (
 // them, if more requests could pass without them. Such a record is left as it is, so readers see no
 // change, and gets a mark. Any later version of the record, or its deletion, removes the mark.
 //
-// All methods do nothing below record.LevelRecovery.
+// All methods do nothing without rules.retains.
 type retention struct{ *machine }
 
 func (m retention) covers(kind record.Kind) bool {
-	return m.head.Level >= record.LevelRecovery && Retainable(kind)
+	return m.rules.retains && Retainable(kind)
 }
 
 // keep retains a record that a change is about to hide, and reports whether it did.
@@ -55,7 +55,7 @@ func (m retention) unmark(k record.Key) error {
 // region that is no longer the home here cannot end a retention.
 func (m retention) deleteImported(in *inbound, key []byte) error {
 	at := len(in.shown)
-	if err := m.dropImported(in, key); err != nil || m.head.Level < record.LevelRecovery {
+	if err := m.dropImported(in, key); err != nil || !m.rules.retains {
 		return err
 	}
 	var k record.FeedKey

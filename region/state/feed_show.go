@@ -79,7 +79,7 @@ func (m *machine) show(in *inbound, key []byte, row *record.Imported) (record.Ke
 // validScope reports whether a record has the scope of its kind: a regional record must not be claimed as placed, or
 // vice versa.
 func (m *machine) validScope(k *record.FeedKey) bool {
-	if row := k.Kind.At(m.head.Level); row.Class != record.NeverLeaves {
+	if row := m.rules.kind(k.Kind); row.Class != record.NeverLeaves {
 		return k.Regional == (row.Scope == record.ScopeRegion)
 	}
 	return k.Kind != 0
@@ -240,7 +240,7 @@ func (m *machine) planShown(in *inbound, s *shownChange) error {
 			Home: in.region, OwnerEpoch: entry.OwnerEpoch, HomeRevision: entry.Revision, FeedSequence: sequence,
 		},
 	}}
-	if m.entry.Level >= record.LevelIncarnation {
+	if m.rules.storesIncarnations {
 		c.record.Origin.Incarnation = incarnation
 	}
 	if before.live() {

@@ -35,10 +35,9 @@ func (m *machine) withdraw(b *record.Withdraw, r *record.Result) error {
 	return m.setFeedState(in.alias, in.channel, s)
 }
 
-// withdrawn reports whether the records of a channel must be removed. Entries below LevelIncarnation keep showing
-// them.
+// withdrawn reports whether the records of a channel must be removed.
 func (m *machine) withdrawn(in *inbound) bool {
-	if m.entry.Level < record.LevelIncarnation {
+	if !m.rules.dropsWithdrawn {
 		return false
 	}
 	doc, err := record.DecodeChannelDocument(in.state.Document)

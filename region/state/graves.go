@@ -19,7 +19,7 @@ func readGraves(r Reader, tenant, namespace uint32, kind record.Kind) (record.Gr
 
 // bury adds the deletions among purged transactions to the graves of their namespaces.
 func (m *machine) bury(revisions []uint64, rows []record.Transaction) error {
-	if m.head.Level < record.LevelHardened {
+	if !m.rules.keepsGraves {
 		return nil
 	}
 	added := map[record.Key][]record.Grave{}

@@ -45,10 +45,10 @@ func passesAlarm(kind record.Kind, name string, before, size int) bool {
 
 // putGrows reports whether the disk alarm rejects a put.
 func (m *machine) putGrows(op *record.TxnOp) (bool, error) {
-	if !m.full() || op.Key.Kind.ChangesMembers(m.head.Level) {
+	if !m.full() || m.rules.changesMembers(op.Key.Kind) {
 		return false, nil
 	}
-	if m.head.Level < record.LevelHardened {
+	if !m.rules.alarmAdmitsChanges {
 		return true, nil
 	}
 	v, row, err := m.newest(op.Key)
@@ -93,7 +93,7 @@ func (m *machine) chunkGrows(in *inbound, items []record.FeedItem) (bool, error)
 
 func (m *machine) itemGrows(in *inbound, key, entry []byte) (bool, error) {
 	k, malformed := record.DecodeFeedKey(key)
-	if m.head.Level < record.LevelHardened || malformed != nil {
+	if !m.rules.alarmAdmitsChanges || malformed != nil {
 		return true, nil
 	}
 	if slices.Contains(importedKinds, k.Kind) {

@@ -22,7 +22,7 @@ const (
 )
 
 // history reports whether versions of a kind outlive compaction.
-func (m *machine) history(k record.Kind) bool { return k.At(m.head.Level).HasHistory(m.head.Level) }
+func (m *machine) history(k record.Kind) bool { return m.rules.hasHistory(k) }
 
 // keepHistory updates the history of a record after a write.
 func (m *machine) keepHistory(c *change) error {

@@ -180,7 +180,7 @@ func addGrowth(total *record.Usage, before, after, partner record.Usage) {
 // planGrowth sets the growth of each tenant with a quota to what the planned changes add. It must
 // run before any of them is written.
 func (m *machine) planGrowth() error {
-	if m.plan.measured || m.plan.shard != record.ShardData || m.head.Level < record.LevelHardened {
+	if m.plan.measured || m.plan.shard != record.ShardData || !m.rules.enforcesQuotas {
 		return nil
 	}
 	m.plan.measured = true

@@ -225,7 +225,7 @@ func History(r Reader, k record.Key, limit int) ([]record.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	floor, history := head.Compacted.Of(k.Shard), k.Kind.At(head.Level).HasHistory(head.Level)
+	floor, history := head.Compacted.Of(k.Shard), regionRules(head.Level).hasHistory(k.Kind)
 	var all []record.Record
 	last := false                                        // older rows are compacted, whether purged or not
 	for it.Next() && (limit <= 0 || len(all) <= limit) { // one more, since the version before a tombstone tells its origin

@@ -108,7 +108,7 @@ func (m *machine) rememberRequest(op *record.Op, r *record.Result, outcome byte,
 		mayRunAgain(r, outcome) {
 		return nil
 	}
-	if m.head.Level >= record.LevelRecovery && isTemporary(r.Status) {
+	if m.rules.forgetsTemporaryRefusal && isTemporary(r.Status) {
 		return nil
 	}
 	if t, err := m.tally(op.Tenant, 0); err != nil || !t.exists {
@@ -162,11 +162,11 @@ func isTemporary(s record.Status) bool {
 // forgetRequests removes the oldest request ids while there are too many or they are too old. Age alone removes none
 // that would raise the horizon above the newest data revision, since no client could send a new request then.
 //
-// From LevelHardened, where leases make the clock advance, age removes none. An idle region forwards writes with an old
+// With rules.requestsOutliveAge, age removes none. Leases make the clock advance, an idle region forwards writes with an old
 // revision of their home, and a horizon that rose every ten minutes would reject all of them.
 func (m *machine) forgetRequests(t *requestTable) error {
 	for range forgetAtOnce {
-		if m.head.Level >= record.LevelHardened && t.head.Count <= m.limits.requests {
+		if m.rules.requestsOutliveAge && t.head.Count <= m.limits.requests {
 			return nil
 		}
 		m.key = record.AppendRequestAgeKey(m.key[:0], t.tenant, t.head.Next-t.head.Count)
@@ -178,7 +178,7 @@ func (m *machine) forgetRequests(t *requestTable) error {
 		if err != nil {
 			return err
 		}
-		old := m.head.Level < record.LevelHardened && m.head.Clock.Now-age.Time >= m.limits.requestNanos && age.Data <= m.head.Positions.Data
+		old := !m.rules.requestsOutliveAge && m.head.Clock.Now-age.Time >= m.limits.requestNanos && age.Data <= m.head.Positions.Data
 		if t.head.Count <= m.limits.requests && !old {
 			return nil
 		}

@@ -62,7 +62,7 @@ func MaxReplica(r Reader) (uint64, error) {
 // SystemGap returns what a restore adds to the system revision of a backup with a feature level. OpRestored requires a newer level
 // than an old backup has, and the region may stay at that level for a long time.
 func SystemGap(level uint32) uint64 {
-	if level < record.LevelSafeDefaults {
+	if !regionRules(level).raisesSystemRevision {
 		return record.RestoreGap
 	}
 	return 0

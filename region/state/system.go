@@ -41,7 +41,7 @@ func (m *machine) raise(b *record.Raise) error {
 		return fault.New(fault.Unsupported, "log entry %d raises the feature level to %d; this version supports %d", m.head.AppliedIndex, b.Level,
 			record.FeatureLevel).WithHint("upgrade this node to the version that the other nodes run, then restart it")
 	}
-	m.head.Level = max(m.head.Level, b.Level)
+	m.raiseLevel(b.Level)
 	return nil
 }
 

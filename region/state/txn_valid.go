@@ -137,12 +137,12 @@ func (m *machine) writable(list []record.TxnOp, r *record.Result) (bool, error) 
 			scope = op.Range.Scope
 		}
 		switch {
-		case kind.Numbered() && op.Type == record.TxnPut && m.head.Level >= record.LevelTenancy:
+		case kind.Numbered() && op.Type == record.TxnPut && m.rules.editsTenancy:
 			continue
 		case kind.Numbered():
 			refuse(r, record.StatusDenied, "tenants and namespaces are created and deleted by operations of their own")
 			return false, nil
-		case kind == record.KindSession && m.head.Level >= record.LevelHardened:
+		case kind == record.KindSession && m.rules.guardsSessions:
 			refuse(r, record.StatusDenied, "a session is created and deleted together with its lease")
 			return false, nil
 		case scope > record.ScopeRegion:
