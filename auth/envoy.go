@@ -45,7 +45,7 @@ func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Ch
 func checkOf(ctx context.Context) (*pb.AuthCheck, error) {
 	texts := metadata.ValueFromIncomingContext(ctx, policy.AuthCheckMetadata)
 	if len(texts) == 0 {
-		texts = metadata.ValueFromIncomingContext(ctx, policy.AuthCheckMetadataLevel8)
+		texts = metadata.ValueFromIncomingContext(ctx, previousCheckMetadata)
 	}
 	if len(texts) == 1 {
 		check := &pb.AuthCheck{}

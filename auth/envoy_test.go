@@ -11,15 +11,13 @@ import (
 	"supercluster/registry/policy"
 )
 
-func TestCheckOf_UserSetIsHiddenFromOlderServices(t *testing.T) {
-	const readByRelease040 = "supercluster-auth-check"
-	for set, readable := range map[string]bool{"": true, "staff": false} {
-		sent := &pb.AuthCheck{Policy: &pb.Access{Basic: &pb.BasicAuth{UserSet: set}}}
+func TestCheckOf_AlsoReadsTheKeyOfThePreviousRelease(t *testing.T) {
+	for _, key := range []string{policy.AuthCheckMetadata, "supercluster-auth-check-8"} {
+		sent := &pb.AuthCheck{Policy: &pb.Access{Basic: &pb.BasicAuth{UserSet: "staff"}}}
 		encoded, _ := proto.Marshal(sent)
-		key := policy.AuthCheckKey(sent.GetPolicy())
 		got, err := checkOf(metadata.NewIncomingContext(t.Context(), metadata.Pairs(key, base64.RawURLEncoding.EncodeToString(encoded))))
-		if err != nil || !proto.Equal(got, sent) || (key == readByRelease040) != readable {
-			t.Errorf("set %q is sent as %s, and read as %v, %v", set, key, got, err)
+		if err != nil || !proto.Equal(got, sent) {
+			t.Errorf("%s is read as %v, %v", key, got, err)
 		}
 	}
 }

@@ -16,8 +16,7 @@ import (
 // A report is a heartbeat whose sender waits until its health and output are stored. Like a heartbeat it goes to the
 // owner of the check, so that it is ordered with the check's expiry.
 
-// Flags in the first byte of a message of HeartbeatMethod, above the number of hops. An older node takes such a
-// message for a heartbeat that must not be forwarded again.
+// Flags in the first byte of a message of HeartbeatMethod, above the number of hops.
 const (
 	flagReport = 0x80
 	flagForce  = 0x40

@@ -27,7 +27,7 @@ func newXDS(e env, key *envelope.Key, authority *meshca.Authority, api *pendingA
 		Views: e.observed, Reaches: later, Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node,
 		Copies: later, CanCommit: e.region.CanCommit,
 		Secrets: key, Synced: e.synced, Recent: e.recent, Leaderless: e.region.Leaderless, Store: e.gated,
-		Level: e.featureLevel, Authority: authority, Connections: table,
+		Authority: authority, Connections: table,
 		// Streams arrive through the API server, so it exists by then.
 		OpenProxy: func(tenant string) (release func(), err error) { return api.server.OpenProxy(tenant) },
 		Limits:    xds.Limits{Streams: streams, NewStreams: float64(c.XDS.NewStreamRate)},

@@ -160,9 +160,7 @@ func Run(ctx context.Context, c Config) error {
 	defer stopConfiguring()
 	parts.Go(func() error { return (&lifecycle.Group{Log: e.Log}).Run(running, e.parts...) })
 	parts.Go(func() error {
-		if err := e.client.Run(configuring); configuring.Err() == nil {
-			return err
-		}
+		e.client.Run(configuring)
 		return nil
 	})
 	parts.Go(func() error {

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry/compat"
 )
 
 func parsedText[M proto.Message](t *testing.T, m M, text string) M {
@@ -61,29 +60,5 @@ func TestConnections_Validation(t *testing.T) {
 		`} backend_certificate: "a" listeners {name: "b" port: 2`:                                       "gateway.proxies",
 	} {
 		check(text, normalGateway(parsedText(t, &pb.Gateway{}, `listeners {name: "a" port: 1 `+text+`}`)), want)
-	}
-}
-
-// Release 0.3.0 would send plaintext to these backends, or terminate the TLS of a service.
-func TestConnections_HiddenFromLevel6(t *testing.T) {
-	route := parsedText(t, &pb.Route{}, `hosts: "a" priority: 1 backends {service: "a" connection {tls {sni: "a"}}}`)
-	stored := GuardRoute(route)
-	compat.Unhide(stored, func([]byte) { t.Error("release 0.3.0 finds the hosts") }, guardedHosts, hardenedHosts)
-	if len(stored.GetHosts()) > 0 || !compat.HasLevel7Forwarding(route) {
-		t.Errorf("stored as %v", stored)
-	}
-	if openRoute(stored); !proto.Equal(stored, route) {
-		t.Errorf("opened as %v", stored)
-	}
-
-	const plain, level6 = `listeners {name: "plain"} `, `listeners {name: "proxied" proxy_protocol: true} `
-	gateway := parsedText(t, &pb.Gateway{}, `listeners {name: "a" forward {backends {service: "a"}}} `+plain+level6+`listeners {name: "b" forward {passthrough: true}}`)
-	guarded, seen := compat.Guard(gateway), &pb.Gateway{}
-	compat.Unhide(proto.CloneOf(guarded), func(value []byte) { _ = proto.Unmarshal(value, seen) }, 1000)
-	if len(guarded.GetListeners()) != 1 || !proto.Equal(seen, parsedText(t, &pb.Gateway{}, plain+level6)) || !compat.HasLevel7Forwarding(gateway) {
-		t.Errorf("release 0.2.0 sees %v, and release 0.3.0 %v", guarded.GetListeners(), seen)
-	}
-	if compat.Open(guarded); !proto.Equal(guarded, gateway) {
-		t.Errorf("opened as %v", guarded)
 	}
 }

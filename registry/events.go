@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
+	"supercluster/upgrade/normalize"
 )
 
 // eventField describes one field of the oneof Event.value.
@@ -75,9 +76,7 @@ func FillEvent(e *pb.Event, in NamespaceKey, r *record.Record) error {
 	if err := proto.Unmarshal(r.Value, m); err != nil {
 		return fault.Wrap(fault.Corrupt, err, "cannot decode the stored %s %q", e.GetKind(), r.Key.Name)
 	}
-	if instance, ok := m.(*pb.Instance); ok {
-		instance.Weight &^= hiddenWeight
-	}
+	normalize.Message(m)
 	return nil
 }
 

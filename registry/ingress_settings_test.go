@@ -7,11 +7,10 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/region/record"
 	"supercluster/test/testutil/testca"
 )
 
-func TestSettingsForIngresses_AreValidatedAndRequireLevel8(t *testing.T) {
+func TestSettingsForIngresses_AreValidated(t *testing.T) {
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: testca.New().Certificate.Certificate[0]}))
 	https := func(text string) string {
 		return `gateway {name: "a" listeners {name: "a" port: 443 protocol: LISTENER_PROTOCOL_HTTPS
@@ -59,9 +58,8 @@ func TestSettingsForIngresses_AreValidatedAndRequireLevel8(t *testing.T) {
 		{`consumer {name: "a" password_hash: "{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="}`, ""},
 		{`consumer {name: "a" password_hash: "{SHA}YQ=="}`, "not a valid"},
 	} {
-		op, _, err := PutResourceOp(newStore(t).view, parsedText(t, &pb.Resource{}, c[0]), Condition{}, Write{})
-		gated := err == nil && op.Level() == record.LevelSurvival
-		if c[1] == "" && !gated || c[1] != "" && (err == nil || !strings.Contains(err.Error(), c[1])) {
+		_, _, err := PutResourceOp(newStore(t).view, parsedText(t, &pb.Resource{}, c[0]), Condition{}, Write{})
+		if c[1] == "" && err != nil || c[1] != "" && (err == nil || !strings.Contains(err.Error(), c[1])) {
 			t.Errorf("%s: got %v, want %q", c[0], err, c[1])
 		}
 	}

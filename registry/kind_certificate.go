@@ -73,9 +73,6 @@ func certificateKind() Kind {
 		if err != nil {
 			return record.Op{}, nil, err
 		}
-		if len(in.GetRegions()) > 0 {
-			op.Txn.Needs = record.LevelRecovery
-		}
 		return op, withRegionNames(v, withoutKey(out.(*pb.TLSCertificate))), nil
 	}
 	row.Resource.show = func(v *View, _ NamespaceKey, r *record.Record) proto.Message {

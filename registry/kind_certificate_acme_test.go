@@ -59,8 +59,8 @@ func TestACME_Secrets(t *testing.T) {
 	const settings = `acme {external_account {key_id: "k" secret: %[1]q} dns {rfc2136 {server: %q key_name: "k" secret: %[1]q}} %[3]s}`
 	v, w, in := newStore(t).view, Write{Secrets: secretsKey(t), NewID: randomID}, NamespaceOf("", "")
 	op, written, err := PutResourceOp(v, acmeDocument(t, fmt.Sprintf(settings, acmeSecret, "ns.example", "")), Condition{}, w)
-	if err != nil || op.Level() != record.LevelRecovery {
-		t.Fatalf("the write does not require level 7, or %v", err)
+	if err != nil {
+		t.Fatal(err)
 	}
 	r, event := record.Record{Key: op.Txn.Then[0].Key, Value: op.Txn.Then[0].Value}, &pb.Event{}
 	read, err := ResourceAnswer(v, in, nil, &r)

@@ -218,9 +218,6 @@ func normalTarget(field string, c *pb.Check) error {
 	return nil
 }
 
-// isNewCheck reports whether nodes need LevelBackendTLS to run a check.
-func isNewCheck(c *pb.Check) bool { return c.GetType() >= pb.CheckType_CHECK_TYPE_HTTPS }
-
 // normalQuestion checks how a probe verifies certificates, and the datagram that it sends.
 func normalQuestion(field string, c *pb.Check) error {
 	tls := slices.Contains([]pb.CheckType{

@@ -147,16 +147,6 @@ func SameQuestion(was, now *pb.Instance, old, next *pb.Check) bool {
 		slices.EqualFunc(old.GetHeaders(), next.GetHeaders(), func(a, b *pb.CheckHeader) bool { return proto.Equal(a, b) })
 }
 
-// isHardenedCheck reports whether nodes need LevelHardened to run a check. Older nodes would ignore a
-// part of it.
-func isHardenedCheck(c *pb.Check) bool {
-	const olderStreak = 10
-	return c.GetType() >= pb.CheckType_CHECK_TYPE_ALIAS || c.GetAddress() != "" || requestField(c) != "" || c.GetWarn() != 0 ||
-		c.GetConsul() != nil || max(c.GetRise(), c.GetFall()) > olderStreak ||
-		c.GetType() == pb.CheckType_CHECK_TYPE_GRPC && c.GetTls() != nil ||
-		c.GetTimeout().AsDuration() > c.GetInterval().AsDuration()
-}
-
 // ClipOutput returns the output of a check as it is stored.
 func ClipOutput(output string) string { return clip(output, MaxOutput) }
 
@@ -195,7 +185,6 @@ func restrictChecks(in *pb.Instance, t *record.Txn) error {
 			op.Attributes.Flags = checkTenantBound
 		}
 	}
-	t.Needs = record.LevelHardened // older nodes would ignore the flag
 	return nil
 }
 

@@ -10,7 +10,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 )
 
 func TestCheck_RejectsWithoutQuotingSecrets(t *testing.T) {
@@ -48,31 +47,28 @@ func TestCheck_RejectsWithoutQuotingSecrets(t *testing.T) {
 	}
 }
 
-func TestCheck_LevelAndQuestion(t *testing.T) {
+func TestCheck_SameQuestion(t *testing.T) {
 	s := newStore(t)
-	register := func(change *pb.Check) (record.Op, *pb.Instance) {
+	register := func(change *pb.Check) *pb.Instance {
 		in := web("a")
 		in.Checks = []*pb.Check{{Id: "c", Type: pb.CheckType_CHECK_TYPE_HTTP}}
 		proto.Merge(in.Checks[0], change)
-		op, out, err := RegisterOp(s.view, in, Write{})
+		_, out, err := RegisterOp(s.view, in, Write{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return op, out
+		return out
 	}
-	op, was := register(&pb.Check{Method: "GET", Fall: 10})
-	if op.Txn.Needs != 0 {
-		t.Errorf("a plain check needs level %d", op.Txn.Needs)
-	}
+	was := register(&pb.Check{Method: "GET", Fall: 10})
 	for change, same := range map[*pb.Check]bool{
 		{Method: "POST"}: false, {Body: "x"}: false, {Headers: []*pb.CheckHeader{{Name: "A"}}}: false, {FollowRedirects: true}: false,
 		{Address: "a.example"}: false, {Type: pb.CheckType_CHECK_TYPE_H2PING}: false, {Type: pb.CheckType_CHECK_TYPE_EXTERNAL}: false,
 		{Type: pb.CheckType_CHECK_TYPE_GRPC, Tls: &pb.BackendTLS{}}: false,
 		{Warn: 1}: true, {Rise: 100}: true, {Timeout: durationpb.New(time.Minute)}: true,
 	} {
-		op, now := register(change)
-		if got := SameQuestion(was, now, was.Checks[0], now.Checks[0]); got != same || op.Txn.Needs != record.LevelHardened {
-			t.Errorf("%v: same question %v, level %d", change, got, op.Txn.Needs)
+		now := register(change)
+		if got := SameQuestion(was, now, was.Checks[0], now.Checks[0]); got != same {
+			t.Errorf("%v: same question %v", change, got)
 		}
 	}
 }

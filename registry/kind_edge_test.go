@@ -10,7 +10,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/registry/policy"
 )
 
@@ -98,33 +97,4 @@ func TestResilience_ProxyCheck(t *testing.T) {
 		http + `headers {key: "a" value: "b\r\nc: d"}}`:  "headers",
 		http + `interval {nanos: 1}}`:                    "interval",
 	})
-}
-
-// A release that ignores a listener's restrictions must not see the listener.
-func TestGateway_HidesRestrictedListenersFromOlderReleases(t *testing.T) {
-	s := newStore(t)
-	in := &pb.Gateway{Name: "edge", Listeners: []*pb.GatewayListener{{Name: "admin", Port: 81, AllowClients: []string{"10.0.0.0/8"}}, {Name: "web", Port: 80}}}
-	op, answer, err := PutResourceOp(s.view, ResourceOf(record.KindGateway, in), Condition{}, Write{})
-	if err != nil || op.Txn.Needs != record.LevelHardened {
-		t.Fatalf("%v, %v", op, err)
-	}
-	put, stored := op.Txn.Then[0], new(pb.Gateway)
-	if err := proto.Unmarshal(put.Value, stored); err != nil || len(stored.GetListeners()) != 1 || stored.GetListeners()[0].GetName() != "web" {
-		t.Errorf("an older release reads %v, %v", stored, err)
-	}
-	r, event := &record.Record{Key: put.Key, Value: put.Value}, &pb.Event{}
-	shown, err := ResourceAnswer(s.view, NamespaceOf("", ""), nil, r)
-	if err != nil || FillEvent(event, NamespaceOf("", ""), r) != nil {
-		t.Fatal(err)
-	}
-	view, _, err := s.view.With([]*pb.Resource{ResourceOf(record.KindGateway, in)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	viewed, _ := view.Gateway(GatewayKey{NamespaceOf("", ""), "edge"})
-	for name, got := range map[string]*pb.Gateway{"read": shown.GetGateway(), "event": event.GetGateway(), "view": viewed.Message} {
-		if !proto.Equal(got, answer) {
-			t.Errorf("%s: %v, want %v", name, got, answer)
-		}
-	}
 }

@@ -66,7 +66,6 @@ func registerOp(v *View, in *pb.Instance, w Write, build func(*registration, *re
 	if err := v.guardService(r, op.Txn); err != nil {
 		return record.Op{}, nil, err
 	}
-	op.Txn.Needs = instanceLevel(r.now)
 	if w.TenantBound {
 		if err := restrictChecks(r.now, op.Txn); err != nil {
 			return record.Op{}, nil, err
@@ -147,9 +146,9 @@ func (r *registration) maintenanceRevision() (revision uint64, ordinary bool) {
 }
 
 // puts returns the puts of the instance and its checks, in that order.
-func (r *registration) puts(maintenance bool) ([]record.TxnOp, error) {
+func (r *registration) puts() ([]record.TxnOp, error) {
 	checks := r.now.GetChecks()
-	value, err := encodeInstance(r.now, maintenance)
+	value, err := encodeInstance(r.now)
 	if err != nil {
 		return nil, err
 	}
@@ -184,8 +183,7 @@ func (r *registration) replace(t *record.Txn) (err error) {
 // replacingOps returns the puts, and deletes of the ranges between the checks and statuses that stay. So a check
 // that this node has not seen yet goes too.
 func (r *registration) replacingOps() ([]record.TxnOp, error) {
-	_, maintenance := r.was.Maintenance()
-	ops, err := r.puts(maintenance)
+	ops, err := r.puts()
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +192,7 @@ func (r *registration) replacingOps() ([]record.TxnOp, error) {
 	for _, c := range r.now.GetChecks() {
 		stay = append(stay, c.GetId())
 	}
-	if maintenance {
+	if _, maintenance := r.was.Maintenance(); maintenance {
 		at, _ := slices.BinarySearch(stay, consulname.MaintenanceCheck)
 		stay = slices.Insert(stay, at, consulname.MaintenanceCheck)
 	}
@@ -261,7 +259,7 @@ func DrainOp(v *View, k InstanceKey, until time.Time, w Write) (record.Op, error
 }
 
 // HandoverOp is DrainOp for a process that drains its own instance, which another process with the
-// same ID may then register again. An operator's drain stays one. It requires record.LevelRecovery.
+// same ID may then register again. An operator's drain stays one.
 func HandoverOp(v *View, k InstanceKey, until time.Time, w Write) (record.Op, error) {
 	return drainOp(v, k, until, true, w)
 }
@@ -278,9 +276,8 @@ func drainOp(v *View, k InstanceKey, until time.Time, handover bool, w Write) (r
 	if !ok {
 		return record.Op{}, noInstance(k.Service.Name, k.ID)
 	}
-	_, maintenance := i.Maintenance()
 	handover = handover && (!i.Instance.GetDraining() || i.Instance.GetHandover())
-	mark, err := i.rewrite(true, handover, until, maintenance)
+	mark, err := i.rewrite(true, handover, until)
 	if err != nil {
 		return record.Op{}, err
 	}
@@ -291,14 +288,14 @@ func drainOp(v *View, k InstanceKey, until time.Time, handover bool, w Write) (r
 	return w.txn(ids.tenant, record.ShardData, compare, []record.TxnOp{mark}, otherwise), nil
 }
 
-// rewrite returns a put of the instance's own record, in a state of draining and maintenance.
-func (i *InstanceView) rewrite(draining, handover bool, until time.Time, maintenance bool) (record.TxnOp, error) {
+// rewrite returns a put of the instance's own record, in a state of draining.
+func (i *InstanceView) rewrite(draining, handover bool, until time.Time) (record.TxnOp, error) {
 	stored := proto.CloneOf(i.Instance)
 	stored.Draining, stored.Region, stored.Handover = draining, "", nil
 	if handover {
 		stored.Handover = &handover
 	}
-	value, err := encodeInstance(stored, maintenance)
+	value, err := encodeInstance(stored)
 	op := put(i.ids.instance(i.Key), value)
 	if !until.IsZero() {
 		op.Attributes.Flags, op.Attributes.LockIndex = uint64(max(until.UnixMilli(), 1)), i.DrainRevision

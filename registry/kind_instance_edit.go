@@ -81,12 +81,12 @@ func RegisterAsSeenOp(v *View, in *pb.Instance, w Write) (record.Op, *pb.Instanc
 // instance, so one comparison covers them.
 func (r *registration) replaceSeen(t *record.Txn) (err error) {
 	key := r.ids.instance(r.key)
-	_, maintenance := r.was.Maintenance()
-	if t.Then, err = r.puts(maintenance); err != nil || r.was == nil {
+	if t.Then, err = r.puts(); err != nil || r.was == nil {
 		t.Compare, t.Else = []record.Compare{absent(key)}, []record.TxnOp{peek(key)}
 		return err
 	}
 	t.Compare, t.Else = []record.Compare{unchanged(key, r.was.ModifyRevision)}, []record.TxnOp{peek(key)}
+	_, maintenance := r.was.Maintenance()
 	for _, kind := range [...]record.Kind{record.KindCheck, record.KindCheckStatus} {
 		for _, old := range r.was.Checks {
 			id := old.GetId()
@@ -237,15 +237,11 @@ func (b *editor) emit(x *edited) error {
 }
 
 func (b *editor) emitRegistration(x *edited) error {
-	_, maintenance := x.was.Maintenance()
-	if x.maintenance != nil {
-		maintenance = x.maintenance.Enable
-	}
-	puts, err := x.puts(maintenance)
+	puts, err := x.puts()
 	if err != nil {
 		return err
 	}
-	own := &record.Txn{Then: puts, Needs: instanceLevel(x.now)}
+	own := &record.Txn{Then: puts}
 	if b.write.TenantBound {
 		if err := restrictChecks(x.now, own); err != nil {
 			return err
@@ -269,7 +265,6 @@ func (b *editor) emitRegistration(x *edited) error {
 		}
 	}
 	t := b.op.Txn
-	t.Needs = max(t.Needs, own.Needs)
 	for i, op := range own.Then {
 		if checks := x.now.GetChecks(); i == 0 || i > len(checks) || !x.stores(checks[i-1], op.Attributes.Flags) {
 			t.Then = append(t.Then, op)
@@ -349,9 +344,8 @@ func (b *editor) emitMaintenance(x *edited) error {
 	if hasCheck(x.checks(), id) || x.was != nil && slices.ContainsFunc(x.was.Checks, func(c *pb.Check) bool { return c.GetId() == id && !isMaintenance(c) }) {
 		return errMaintenanceID()
 	}
-	t.Needs = record.LevelHardened
 	if x.now == nil { // its revision must rise, also when the edit only deletes records
-		again, err := x.was.rewrite(x.was.Instance.GetDraining(), x.was.Instance.GetHandover(), x.was.DrainUntil, m.Enable)
+		again, err := x.was.rewrite(x.was.Instance.GetDraining(), x.was.Instance.GetHandover(), x.was.DrainUntil)
 		if err != nil {
 			return err
 		}

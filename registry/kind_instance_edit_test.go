@@ -172,36 +172,11 @@ func TestRegisterOp_ConsulNamesMustMap(t *testing.T) {
 	}
 }
 
-func TestRegisterOp_LevelsAndOlderRegions(t *testing.T) {
-	for name, c := range map[string]struct {
-		change func(*pb.Instance)
-		level  uint32
-		hidden bool
-	}{
-		"plain":     {func(*pb.Instance) {}, 1, false},
-		"host name": {func(in *pb.Instance) { in.Id, in.Address = "", strings.Repeat("Web.", 60)+"example." }, record.LevelHardened, false},
-		"long tag":  {func(in *pb.Instance) { in.Tags = []string{strings.Repeat("Host(`a`) ", 7)} }, record.LevelHardened, false},
-		"node":      {func(in *pb.Instance) { in.Node = "n" }, record.LevelHardened, true},
-	} {
-		s, in := newStore(t), web("a")
-		c.change(in)
-		op, out, err := RegisterOp(s.view, in, Write{})
-		if err != nil || op.Level() != c.level {
-			t.Fatalf("%s: level %d, %v", name, op.Level(), err)
-		}
-		s.must(t, op)
-		var stored pb.Instance
-		if err := proto.Unmarshal(op.Txn.Then[0].Value, &stored); err != nil || stored.GetWeight() > maxWeight != c.hidden {
-			t.Errorf("%s: stored weight %d, %v", name, stored.GetWeight(), err)
-		}
-		var e pb.Event
-		if err := FillEvent(&e, defaultNamespace, &record.Record{Key: op.Txn.Then[0].Key, Value: op.Txn.Then[0].Value}); err != nil {
-			t.Fatal(err)
-		}
-		shown := []uint32{out.GetWeight(), e.GetInstance().GetWeight(), s.viewOf(t, out).Instance.GetWeight()}
-		if !slices.Equal(shown, []uint32{DefaultWeight, DefaultWeight, DefaultWeight}) {
-			t.Errorf("%s: shown weights %v", name, shown)
-		}
+func TestRegisterOp_AcceptsLongHostNamesAndTags(t *testing.T) {
+	in := web("")
+	in.Address, in.Tags = strings.Repeat("Web.", 60)+"example.", []string{strings.Repeat("Host(`a`) ", 7)}
+	if _, _, err := RegisterOp(newStore(t).view, in, Write{}); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -288,9 +263,6 @@ func TestRegisterOp_NodesAndAnOrdinaryServiceDoNotMix(t *testing.T) {
 func TestRegisterOp_OrdinaryNamesOfNodesAndMaintenance(t *testing.T) {
 	s := newStore(t)
 	in := &pb.Instance{Service: consulname.NodeService, Id: "a", Address: "10.0.0.1", Port: 80, Checks: []*pb.Check{tcpCheck(consulname.MaintenanceCheck)}}
-	if op, _, err := RegisterOp(s.view, in, Write{}); err != nil || op.Level() != 1 {
-		t.Fatalf("the registration is not one for every feature level: %+v, %v", op.Txn, err)
-	}
 	s.register(t, in)
 	s.must(t, made(t)(CheckStatusOp(s.viewOf(t, in), &pb.CheckStatus{CheckId: consulname.MaintenanceCheck, Health: pb.Health_HEALTH_PASSING}, Write{})))
 	s.register(t, s.viewOf(t, in).Answer())

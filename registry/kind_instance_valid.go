@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -239,41 +238,6 @@ func checkFields(field, text string) error {
 		return fault.Field(field, "is not a JSON object")
 	}
 	return nil
-}
-
-// The limits on tags below LevelHardened.
-const (
-	maxShortTags = 32
-	maxShortTag  = 63
-)
-
-// instanceLevel returns the feature level that nodes need to handle an instance, or 0 if all can.
-func instanceLevel(in *pb.Instance) uint32 {
-	_, hostName := netip.ParseAddr(in.GetAddress())
-	longTags := len(in.GetTags()) > maxShortTags || slices.ContainsFunc(in.GetTags(), func(tag string) bool { return len(tag) > maxShortTag })
-	switch {
-	case in.GetIdentity() != "": // older nodes would not apply the service's intentions
-		return record.LevelSurvival
-	case hasOnlyNamedPorts(in): // older nodes require a default port
-		return record.LevelSurvival
-	case in.GetSidecarPort() != 0 || in.GetProxyless(): // older nodes would send proxies around the sidecar
-		return record.LevelHardened
-	case hostName != nil || in.GetBackup() || longTags || in.GetNode() != "" || in.GetConsulNode() != nil:
-		return record.LevelHardened
-	}
-	return levelOfChecks(in.GetChecks())
-}
-
-func levelOfChecks(checks []*pb.Check) (level uint32) {
-	for _, c := range checks {
-		switch {
-		case isHardenedCheck(c):
-			return record.LevelHardened
-		case isNewCheck(c):
-			level = record.LevelBackendTLS
-		}
-	}
-	return level
 }
 
 // checkIDOnNode rejects a registration whose ID another service has on the same node, unless that instance is leaving.

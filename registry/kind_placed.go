@@ -12,8 +12,8 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
-	"supercluster/registry/compat"
 	"supercluster/registry/valid"
+	"supercluster/upgrade/normalize"
 )
 
 // placedMessage is a message of a namespace whose record is the message itself.
@@ -95,7 +95,7 @@ func (k placedKind[M]) show(_ *View, _ NamespaceKey, r *record.Record) proto.Mes
 	if !r.Deleted && proto.Unmarshal(r.Value, m) != nil {
 		return nil
 	}
-	compat.Open(m)
+	normalize.Message(m)
 	return m
 }
 
@@ -122,7 +122,7 @@ func (k placedKind[M]) decode(r *record.Record, in NamespaceKey) (policyView, bo
 		}
 		m = k.salvage(m)
 	}
-	compat.Open(m)
+	normalize.Message(m)
 	setPlace(m, in, r.Key.Name)
 	v := &RecordView[M]{m, originOf(r), metaOf(r), r.Attributes.Flags}
 	if k.view != nil {
@@ -133,7 +133,7 @@ func (k placedKind[M]) decode(r *record.Record, in NamespaceKey) (policyView, bo
 
 func (k placedKind[M]) check(m proto.Message) (proto.Message, error) {
 	in := m.(M)
-	compat.Open(in) // as another region forwards it
+	normalize.Message(in) // a region on the previous release forwards the form that it stores
 	for _, answered := range []protoreflect.Name{"meta", SourceField(in.ProtoReflect().Descriptor())} {
 		in.ProtoReflect().Clear(in.ProtoReflect().Descriptor().Fields().ByName(answered))
 	}
@@ -161,16 +161,7 @@ func (k placedKind[M]) put(v *View, m proto.Message, c Condition, w Write) (reco
 		}
 	}
 	setPlace(in, at, in.GetName())
-	op, err := putPlaced(ids, k.kind, in.GetName(), compat.Guard(in), c.ExpectRevision, w)
-	if err == nil && compat.IsHardened(in) {
-		op.Txn.Needs = record.LevelHardened // older nodes would ignore them
-	}
-	if err == nil && (compat.HasLevel7Forwarding(in) || compat.HasOutbound(in)) {
-		op.Txn.Needs = record.LevelRecovery
-	}
-	if err == nil && len(compat.Level8Fields(in)) > 0 {
-		op.Txn.Needs = record.LevelSurvival
-	}
+	op, err := putPlaced(ids, k.kind, in.GetName(), in, c.ExpectRevision, w)
 	if g, _ := m.(*pb.Gateway); err == nil && w.TenantBound && HasACME(g) {
 		op.Txn.Then[0].Attributes.Flags = gatewayTenantBound
 	}

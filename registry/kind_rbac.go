@@ -198,12 +198,6 @@ func (k rbacKind[M]) put(v *View, m proto.Message, c Condition, w Write) (record
 		return record.Op{}, nil, err
 	}
 	op, err := w.describe(key, 0, stored, c)
-	if err == nil && len(stored.GetRegions()) > 0 {
-		op.Txn.Needs = record.LevelRecovery
-	}
-	if b, ok := any(stored).(*pb.Binding); ok && err == nil && slices.ContainsFunc(b.GetSubjects(), rbac.NamesPod) {
-		op.Txn.Needs = record.LevelSurvival
-	}
 	return op, normal, err
 }
 

@@ -2,17 +2,15 @@ package registry
 
 import (
 	"iter"
-	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
-	"supercluster/registry/compat"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
+	"supercluster/upgrade/normalize"
 )
 
 // RouteKey names a route.
@@ -84,19 +82,7 @@ func PutRouteOp(v *View, in *pb.Route, expect uint64, w Write) (record.Op, *pb.R
 		return record.Op{}, nil, err
 	}
 	out.Tenant, out.Namespace = k.Tenant, k.Namespace
-	op, err := putPlaced(ids, record.KindRoute, out.GetName(), GuardRoute(out), expect, w)
-	if err == nil && guarded(out) {
-		op.Txn.Needs = record.LevelRoutes // before, the proxies of some nodes would lose the route
-	}
-	if err == nil && (out.GetMirror().GetKeepHost() || policy.IsHardenedRoute(out)) {
-		op.Txn.Needs = record.LevelHardened // older nodes would ignore the field
-	}
-	if err == nil && compat.HasLevel7Forwarding(out) {
-		op.Txn.Needs = record.LevelRecovery
-	}
-	if err == nil && len(compat.Level8Fields(out)) > 0 {
-		op.Txn.Needs = record.LevelSurvival
-	}
+	op, err := putPlaced(ids, record.KindRoute, out.GetName(), out, expect, w)
 	return op, out, err
 }
 
@@ -111,53 +97,8 @@ func normalRoute(out *pb.Route) error {
 	if err := valid.Label("route.name", out.GetName()); err != nil {
 		return err
 	}
-	openRoute(out)
+	normalize.Message(out)
 	return policy.NormalizeRoute(out)
-}
-
-// Versions up to feature level 4 know only hosts, prefix, service and port of a route. They would let a route with a match take
-// every request of its hosts, so the hosts of such a route are stored where they do not look: to them it is a route without hosts.
-
-// guarded reports whether a route says more than those versions know.
-func guarded(r *pb.Route) bool {
-	return r.GetMatch() != nil || len(r.GetBackends()) > 0 || r.GetRewrite() != nil || r.GetRedirect() != nil || r.GetAnswer() != nil ||
-		r.GetMirror() != nil || r.GetTimeouts() != nil || policy.IsHardenedRoute(r) || compat.IsLevel7Route(r)
-}
-
-// guardedHosts is the field that has them. The message does not name it, so that answers do not show it.
-const guardedHosts protowire.Number = 1000
-
-// hardenedHosts has them instead for a route with fields of feature level 6, which hides it from versions that read guardedHosts.
-const hardenedHosts protowire.Number = 1001
-
-// level7Hosts has them for a route that release 0.3.0, which reads both of these fields, must not serve.
-const level7Hosts protowire.Number = 1002
-
-// GuardRoute gives a route as it is stored, and as it is sent to a server that may be older.
-func GuardRoute(r *pb.Route) *pb.Route {
-	if !guarded(r) || len(r.GetHosts()) == 0 {
-		return r
-	}
-	out := proto.CloneOf(r)
-	hidden := slices.Clone(out.ProtoReflect().GetUnknown())
-	number := guardedHosts
-	if compat.IsLevel7Route(r) {
-		number = level7Hosts
-	} else if policy.IsHardenedRoute(r) {
-		number = hardenedHosts
-	}
-	for _, host := range out.GetHosts() {
-		hidden = protowire.AppendTag(hidden, number, protowire.BytesType)
-		hidden = protowire.AppendString(hidden, host)
-	}
-	out.Hosts = nil
-	out.ProtoReflect().SetUnknown(hidden)
-	return out
-}
-
-// openRoute undoes GuardRoute.
-func openRoute(r *pb.Route) {
-	compat.Unhide(r, func(host []byte) { r.Hosts = append(r.Hosts, string(host)) }, guardedHosts, hardenedHosts, level7Hosts)
 }
 
 // storedRoute reads the value of a record; nil: it cannot be decoded.
@@ -166,7 +107,7 @@ func storedRoute(r *record.Record) *pb.Route {
 	if proto.Unmarshal(r.Value, m) != nil {
 		return nil
 	}
-	openRoute(m)
+	normalize.Message(m)
 	return m
 }
 
@@ -175,15 +116,6 @@ func showRoute(_ *View, _ NamespaceKey, r *record.Record) proto.Message {
 	if r.Deleted {
 		return new(pb.Route)
 	}
-	if m := storedRoute(r); m != nil {
-		return m
-	}
-	return nil
-}
-
-// routeEvent restores the guarded hosts of a route. For a corrupt route it returns nil, so that
-// FillEvent reports the decoding error.
-func routeEvent(_ string, _ NamespaceKey, r *record.Record) proto.Message {
 	if m := storedRoute(r); m != nil {
 		return m
 	}

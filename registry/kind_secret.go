@@ -68,9 +68,6 @@ func SecretOp(key record.Key, revision uint64, m *pb.Secret, values []record.Txn
 	}
 	op := w.txn(key.Tenant, record.ShardData, nil, then, nil)
 	guard(op.Txn, key, revision)
-	if secretspec.NeedsSurvival(m.GetRotation()) {
-		op.Txn.Needs = record.LevelSurvival
-	}
 	return op, nil
 }
 

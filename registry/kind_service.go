@@ -10,7 +10,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
-	"supercluster/registry/compat"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 	"supercluster/xds/vip"
@@ -44,18 +43,6 @@ func PutServiceOp(v *View, in *pb.Service, expect uint64, w Write) (record.Op, *
 		}
 	}
 	op, err := putPlaced(ids, record.KindService, out.GetName(), out, expect, w)
-	if err == nil && out.GetTls() != nil {
-		op.Txn.Needs = record.LevelBackendTLS // before, some proxies would send plain text
-	}
-	if err == nil && out.GetProxyProtocol() != 0 {
-		op.Txn.Needs = record.LevelHardened // older nodes would ignore the field
-	}
-	if err == nil && out.GetPrivateConnections() {
-		op.Txn.Needs = record.LevelRecovery
-	}
-	if err == nil && len(compat.Level8Fields(out)) > 0 {
-		op.Txn.Needs = record.LevelSurvival
-	}
 	return op, out, err
 }
 

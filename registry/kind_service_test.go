@@ -7,7 +7,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/test/testutil/testca"
 )
@@ -41,11 +40,8 @@ func TestPutServiceOp_TLS(t *testing.T) {
 		{"a relative path", &pb.BackendTLS{Certificate: "c.pem", Key: "/c.key"}, ".certificate", "is not an absolute file path"},
 		{"a key as its path", &pb.BackendTLS{Certificate: "/c.pem", Key: secret}, ".key", "must be a file path, not the contents of the file"},
 	} {
-		op, _, err := PutServiceOp(s.view, &pb.Service{Name: "web", Tls: tt.in}, 0, Write{})
+		_, _, err := PutServiceOp(s.view, &pb.Service{Name: "web", Tls: tt.in}, 0, Write{})
 		wantFault(t, err, fault.Invalid, "service.tls"+tt.field, tt.text)
-		if err == nil && op.Level() != record.LevelBackendTLS {
-			t.Errorf("%s: the write needs level %d, and nodes below %d would speak plain text", tt.name, op.Level(), record.LevelBackendTLS)
-		}
 	}
 	for namespace, want := range map[string]string{"": "web", "default": "web", "prod": "web.prod"} {
 		in := &pb.Service{Namespace: namespace, Name: "web", Tls: &pb.BackendTLS{}}
@@ -72,8 +68,7 @@ func TestView_TLSWithoutDefaults(t *testing.T) {
 	}
 }
 
-// Nodes of the version before take a check of an unknown type for one of TCP, and would call it passing.
-func TestRegisterOp_NewChecksNeedNewNodes(t *testing.T) {
+func TestRegisterOp_AcceptsEveryTypeOfCheck(t *testing.T) {
 	s := newStore(t)
 	for number, name := range pb.CheckType_name {
 		if number == 0 || pb.CheckType(number) == pb.CheckType_CHECK_TYPE_MAINTENANCE { // a registration adds none
@@ -84,15 +79,8 @@ func TestRegisterOp_NewChecksNeedNewNodes(t *testing.T) {
 		if pb.CheckType(number) == pb.CheckType_CHECK_TYPE_ALIAS {
 			in.Checks[1].Alias = &pb.CheckAlias{Service: "db", Instance: "a"}
 		}
-		op, _, err := RegisterOp(s.view, in, Write{})
-		want := uint32(1)
-		if pb.CheckType(number) >= pb.CheckType_CHECK_TYPE_ALIAS {
-			want = record.LevelHardened
-		} else if pb.CheckType(number) >= pb.CheckType_CHECK_TYPE_HTTPS {
-			want = record.LevelBackendTLS
-		}
-		if err != nil || op.Level() != want {
-			t.Errorf("%s: level %d, %v, want %d", name, op.Level(), err, want)
+		if _, _, err := RegisterOp(s.view, in, Write{}); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -74,8 +74,7 @@ func CreateNamespaceOp(v *View, in *pb.Namespace, w Write) (record.Op, *pb.Names
 	if err != nil {
 		return record.Op{}, nil, err
 	}
-	op := w.tenancy(record.OpCreateNamespace, t.GetId(),
-		record.Tenancy{Tenant: t.GetName(), Namespace: out.GetName(), Value: value, Needs: namespaceLevel(in)})
+	op := w.tenancy(record.OpCreateNamespace, t.GetId(), record.Tenancy{Tenant: t.GetName(), Namespace: out.GetName(), Value: value})
 	return op, out, nil
 }
 
@@ -83,14 +82,6 @@ func storedNamespace(tenant string, in *pb.Namespace) *pb.Namespace {
 	return &pb.Namespace{
 		Tenant: tenant, Name: in.GetName(), Description: in.GetDescription(), UnrestrictedVaultGrants: in.GetUnrestrictedVaultGrants(),
 	}
-}
-
-// namespaceLevel returns the feature level that the fields of a namespace require, or 0.
-func namespaceLevel(in *pb.Namespace) uint32 {
-	if in.GetUnrestrictedVaultGrants() {
-		return record.LevelSurvival
-	}
-	return 0
 }
 
 // DeleteNamespaceOp deletes a namespace. The store refuses while it holds a record.
@@ -203,9 +194,6 @@ func putNamespace(v *View, m proto.Message, c Condition, w Write) (record.Op, pr
 	}
 	op, err := w.describe(record.Key{Shard: record.ShardSystem, Tenant: t.GetId(), Kind: record.KindNamespace, Name: in.GetName()}, t.GetId(),
 		storedNamespace(t.GetName(), in), c)
-	if err == nil {
-		op.Txn.Needs = namespaceLevel(in)
-	}
 	return op, nil, err
 }
 

@@ -69,7 +69,7 @@ func TestWebhook_Validation(t *testing.T) {
 			t.Errorf("%v is accepted", m)
 		}
 	}
-	if _, leaves := record.ClassOf(record.KindWebhook, record.LevelHardened); leaves {
+	if _, leaves := record.ClassOf(record.KindWebhook, record.FeatureLevel); leaves {
 		t.Error("webhooks are exported")
 	}
 }

@@ -190,7 +190,7 @@ var kinds = [...]Kind{
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
 		Shown{scopes{record.ScopePlaced, record.ScopePlaced}, setRoute, (*step).removePolicy},
 		document[*pb.Route]{"RegistryService/PutRoute", (*pb.Route).GetName, validRoute, false},
-		Watch{pb.Kind_KIND_ROUTE, access.KindRoute, routeEvent},
+		Watch{pb.Kind_KIND_ROUTE, access.KindRoute, nil},
 		Resource{valid.Label, normalRouteResource, putRouteResource, showRoute, nil},
 		nil,
 	},

@@ -5,10 +5,9 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/region/record"
 )
 
-func TestProxySettings_AreValidatedAndRequireLevel8(t *testing.T) {
+func TestProxySettings_AreValidated(t *testing.T) {
 	route := func(text string) string { return `route {name: "a" hosts: "a" service: "a" ` + text + `}` }
 	listener := func(text string) string { return `gateway {name: "a" listeners {name: "a" port: 80 ` + text + `}}` }
 	const udp = `protocol: LISTENER_PROTOCOL_UDP forward {service: "a"} `
@@ -35,9 +34,8 @@ func TestProxySettings_AreValidatedAndRequireLevel8(t *testing.T) {
 		cases[route(`upgrades: "`+protocol+`"`)] = "avoid routes"
 	}
 	for text, want := range cases {
-		op, _, err := PutResourceOp(newStore(t).view, parsedText(t, &pb.Resource{}, text), Condition{}, Write{})
-		gated := err == nil && op.Level() == record.LevelSurvival
-		if want == "" && !gated || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		_, _, err := PutResourceOp(newStore(t).view, parsedText(t, &pb.Resource{}, text), Condition{}, Write{})
+		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
 	}

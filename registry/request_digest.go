@@ -15,8 +15,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
-	"supercluster/registry/compat"
 	"supercluster/secrets/envelope"
+	"supercluster/upgrade/normalize"
 )
 
 // RequestDigest identifies what a write request asks for. It must not be stored, because it allows guessing the secrets of the
@@ -62,12 +62,9 @@ func (d RequestDigest) Hash(key *envelope.Key) record.RequestHash {
 type digester struct{ text []byte }
 
 func (d *digester) appendMessage(b []byte, m protoreflect.Message, top bool) []byte {
-	if len(m.GetUnknown()) > 0 { // a forwarded request hides some fields from older regions
+	if len(m.GetUnknown()) > 0 { // a request that the previous release forwards can have another form
 		opened := proto.Clone(m.Interface())
-		if route, ok := opened.(*pb.Route); ok {
-			openRoute(route)
-		}
-		compat.Open(opened)
+		normalize.Message(opened)
 		m = opened.ProtoReflect()
 	}
 	for fields, i := m.Descriptor().Fields(), 0; i < fields.Len(); i++ {

@@ -16,7 +16,7 @@ func TestDigestRequest_IgnoresWhatRetriesChange(t *testing.T) {
 	read.Meta = &pb.Meta{ModifyRevision: 7}
 	first := DigestRequest(&pb.PutRouteRequest{Route: route}).Hash(nil)
 	for name, retry := range map[string]*pb.PutRouteRequest{
-		"forwarded":  {Route: GuardRoute(route), Options: &pb.WriteOptions{SeenRevision: 9}},
+		"forwarded":  {Route: hidingHost(route), Options: &pb.WriteOptions{SeenRevision: 9}},
 		"read again": {Route: read, ExpectRevision: 7},
 	} {
 		if DigestRequest(retry).Hash(nil) != first {
@@ -24,7 +24,7 @@ func TestDigestRequest_IgnoresWhatRetriesChange(t *testing.T) {
 		}
 	}
 	read.Hosts = []string{"other.example"}
-	if DigestRequest(&pb.PutRouteRequest{Route: GuardRoute(read)}).Hash(nil) == first {
+	if DigestRequest(&pb.PutRouteRequest{Route: hidingHost(read)}).Hash(nil) == first {
 		t.Error("a hidden field does not count")
 	}
 }

@@ -233,7 +233,6 @@ func putACME(v *View, m *pb.TLSCertificate, c Condition, w Write) (op record.Op,
 	if op, err = putPlaced(ids, record.KindCertificate, m.GetName(), m, c.ExpectRevision, w); err != nil {
 		return op, nil, err
 	}
-	op.Txn.Needs = record.LevelRecovery
 	guard(op.Txn, op.Txn.Then[0].Key, v.WrittenAt(Ref{at, record.KindCertificate, m.GetName()}))
 	return op, withRegionNames(v, withoutKey(m)), nil
 }

@@ -11,6 +11,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
+	"supercluster/upgrade/normalize"
 )
 
 // Decoding is lenient where an older or newer version may have written something else than this one would, and
@@ -62,21 +63,15 @@ func decodeService(r *record.Record, in NamespaceKey) (*pb.Service, bool) {
 		return nil, false
 	}
 	s.Tenant, s.Namespace, s.Name, s.Meta, s.Source = in.Tenant, in.Namespace, r.Key.Name, nil, nil
-	defaultTLS(s) // a home of the first release stores what it is given
+	defaultTLS(s) // an old record can lack the defaults
 	return s, true
 }
 
-// hiddenWeight is a bit in the stored weight of an instance that has a node, is a backup or is in maintenance. Regions below
-// LevelHardened know none of these, and would send it traffic that it must not get. They skip a record with such a weight.
-const hiddenWeight = 1 << 30
-
 // encodeInstance returns the value of an instance's own record. It changes in while it runs.
-func encodeInstance(in *pb.Instance, maintenance bool) ([]byte, error) {
-	checks, weight := in.GetChecks(), in.GetWeight()
-	defer func() { in.Checks, in.Weight = checks, weight }()
-	if in.Checks = nil; maintenance || in.GetNode() != "" || in.GetBackup() {
-		in.Weight |= hiddenWeight
-	}
+func encodeInstance(in *pb.Instance) ([]byte, error) {
+	checks := in.GetChecks()
+	defer func() { in.Checks = checks }()
+	in.Checks = nil
 	return encode(in)
 }
 
@@ -87,7 +82,7 @@ func decodeInstance(r *record.Record, in NamespaceKey) (*InstanceView, bool) {
 	if !ok || !storable(r.Key.Name) || proto.Unmarshal(r.Value, p) != nil {
 		return nil, false
 	}
-	p.Weight &^= hiddenWeight
+	normalize.Message(p)
 	addr, err := netip.ParseAddr(p.GetAddress())
 	if err != nil && !valid.IsResolvable(p.GetAddress()) && !isSocket(p) || !instanceFits(p) {
 		return nil, false

@@ -13,8 +13,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/tree"
 	"supercluster/region/record"
-	"supercluster/registry/compat"
 	"supercluster/registry/policy"
+	"supercluster/upgrade/normalize"
 )
 
 // RolloutView is the last rollout of a traffic policy. The record of the policy has the stable version until the candidate is promoted.
@@ -158,7 +158,7 @@ func decodePolicy(kind string, value []byte) (TrafficPolicy, bool) {
 	if !ok || proto.Unmarshal(value, p) != nil {
 		return nil, false
 	}
-	compat.Open(p)
+	normalize.Message(p)
 	return p, true
 }
 

@@ -204,7 +204,7 @@ type InstanceView struct {
 	// DrainUntil is when a draining instance is due to be removed; zero when nobody said.
 	DrainUntil time.Time
 	// DrainRevision is the revision up to which the drain of a catalog node covers the instances on it. It is
-	// stored as the record's lock index, and is 0 for a drain that release 0.3.0 began.
+	// stored as the record's lock index, and can be 0 in an old record.
 	DrainRevision uint64
 	// Origin is where the record of an instance of another region came from; nil for one of this region.
 	Origin *record.Origin

@@ -68,8 +68,6 @@ type Config struct {
 	Copies guests.Copies
 	// Store tells whether the region is recovering from a loss of data. If nil, it never is.
 	Store outdated.Store
-	// Level returns the feature level of the region. If nil, it is the newest.
-	Level func() uint32
 	// Secrets decrypts the private keys of certificates; nil: the server has no key for that.
 	Secrets *envelope.Key
 	// Authority issues workload certificates. If nil, no client gets a workload identity.

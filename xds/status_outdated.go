@@ -62,10 +62,6 @@ func (p *publisher) logMissing(r *resources.Resource) {
 	if r.Missing&^p.logged&resources.FeatureBuiltin != 0 {
 		p.log.Warn("xds: connected built-in proxies do not support a policy, and return 503; see `supercluster proxy status`", "resource", r.Name)
 	}
-	if r.Missing&^p.logged&resources.MissingHostNames != 0 {
-		p.log.Warn("xds: connected built-in proxies are too old for https:// backends with different hosts; see `supercluster proxy status`",
-			"resource", r.Name)
-	}
 	for text := range (r.Missing &^ p.logged).Requirements() {
 		p.log.Warn("xds: connected proxies are too old for a policy: "+text, "envoy", fmt.Sprintf("1.%d", p.dialect.Minor), "resource", r.Name)
 	}

@@ -8,7 +8,7 @@ import (
 	"supercluster/xds/resources"
 )
 
-// socketWarnings names the Unix sockets and the backends that a proxy does not use.
+// socketWarnings names the Unix sockets that a proxy does not use.
 func (s *session) socketWarnings(v *registry.View) (all []string) {
 	if s.client.kind().grpc() {
 		return nil
@@ -28,10 +28,6 @@ func (s *session) socketWarnings(v *registry.View) (all []string) {
 		if e.exists && e.res.missing&resources.MissingSockets != 0 {
 			all = append(all, fmt.Sprintf("cluster %s lacks instances at Unix sockets: each must be in a directory that the proxy allows with --allow-path, "+
 				"and the service must have no host names", e.name))
-		}
-		if e.exists && e.res.missing&resources.MissingHostNames != 0 {
-			all = append(all, fmt.Sprintf("cluster %s has https:// backends with different hosts, which a built-in proxy of release 0.4.0 "+
-				"cannot verify, so requests to them return 503: upgrade the proxy", e.name))
 		}
 	}
 	slices.Sort(all)

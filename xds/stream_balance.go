@@ -84,7 +84,7 @@ func (s *Server) HandleLoad(context.Context, string, []byte) ([]byte, error) {
 	return json.Marshal(load)
 }
 
-// loads returns the loads of the ready nodes. Nodes of older versions do not know the method, and are left out.
+// loads returns the loads of the ready nodes. Those that do not respond are left out.
 func (s *Server) loads(ctx context.Context) map[string]balance.Load {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/xds/ir"
 	"supercluster/xds/ondemand"
 	"supercluster/xds/resources"
@@ -64,12 +63,8 @@ func (c *client) readScope(n *corev3.Node, limits *Limits) (err error) {
 
 // limitScope notes what else keeps the client of a stream from loading on demand.
 func (st *stream) limitScope(s *scope) {
-	switch level := st.server.cfg.Level; {
-	case !s.loads():
-	case !st.delta:
+	if s.loads() && !st.delta {
 		s.unable = "it uses the state-of-the-world protocol"
-	case level != nil && level() < record.LevelHardened: // its next server may not know the names that it asked for
-		s.unable = "it connected before the upgrade of the region was finished"
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
@@ -82,7 +81,7 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	}
 	// The time that the client gets to subscribe starts now, since the stream may have waited for its turn.
 	s := newSession(srv.publisher, a, c, st.delta, &srv.limits, st.controlField(), time.Now())
-	s.filters.enabled = st.delta && c.resumes() && !c.dialect.Builtin && c.role != ir.RoleMeshGateway && (srv.cfg.Level == nil || srv.cfg.Level() >= record.LevelRecovery)
+	s.filters.enabled = st.delta && c.resumes() && !c.dialect.Builtin && c.role != ir.RoleMeshGateway
 	s.addsRevision = !st.delta && c.guest == nil && srv.gate() != outdated.GateOf(nil)
 	if c.onlyRenews {
 		s.hold = &hold{current: map[string]bool{}}

@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/upgrade/normalize"
 )
 
 // A placement can be adopted several times while a region is away. Each adoption therefore carries
@@ -28,10 +29,7 @@ func (s *space) current(prefix string) *pb.StoredAdoption {
 // stepsTo returns the history of an adoption that this region starts.
 func (s *space) stepsTo(c *claim) ([]*pb.AdoptionStep, error) {
 	home, from, before := s.id(c.home), s.id(c.from), s.history(c.prefix)
-	steps := slices.Clone(before.GetSteps())
-	if before != nil && len(steps) == 0 { // adopted by a release without steps
-		steps = append(steps, &pb.AdoptionStep{From: before.GetFrom(), Home: from[:], Time: before.GetTime(), Principal: before.GetPrincipal()})
-	}
+	steps := slices.Clone(normalize.AdoptionSteps(before, from))
 	step := &pb.AdoptionStep{
 		From: from[:], Home: home[:], Time: c.stored.GetTime(), Principal: c.stored.GetPrincipal(), Adopted: map[uint32]*pb.AdoptedPosition{},
 	}

@@ -1,7 +1,6 @@
 package adoption
 
 import (
-	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -9,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/upgrade/normalize"
 )
 
 // The values of HomeChange.state.
@@ -69,8 +69,8 @@ func (a *Adopter) changesOf(s *space, p *pb.Placement) (all []*pb.HomeChange) {
 		if home == state.AliasSelf && stored.GetIncarnation() == 0 {
 			progress = changeInProgress
 		}
-		// Earlier releases stored an adoption without steps.
-		add(cmp.Or(lastStep(stored), &pb.AdoptionStep{From: stored.GetFrom(), Home: id[:], Time: stored.GetTime(), Principal: stored.GetPrincipal()}), progress)
+		steps := normalize.AdoptionSteps(stored, id)
+		add(steps[len(steps)-1], progress)
 	}
 	switch release := s.governing(home, p.GetPrefix()).release(); {
 	case release.GetTime() <= stored.GetTime() || s.refused(release, p.GetPrefix()):

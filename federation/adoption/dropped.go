@@ -1,7 +1,6 @@
 package adoption
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/upgrade/normalize"
 )
 
 // This region can hold the last copy of a record: one that an adopter never received, or that its
@@ -157,7 +157,7 @@ func (a *Adopter) lost(r state.Reader, d *record.Dropped, home [16]byte) (*Super
 		return nil, err
 	}
 	current, found, err := state.Get(r, d.Record, 0)
-	if err != nil || found && current.ModifyRevision > kept.CreateRevision && bytes.Equal(current.Value, kept.Value) {
+	if err != nil || found && current.ModifyRevision > kept.CreateRevision && normalize.SameValue(d.Record.Kind, current.Value, kept.Value) {
 		return nil, err
 	}
 	kept.Key = d.Record

@@ -1,7 +1,6 @@
 package adoption
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/upgrade/normalize"
 )
 
 // Changes of a lost home can arrive after its takeover: from a survivor that was unreachable, or from the home
@@ -73,7 +73,7 @@ func (s *space) setAsideLate(lost uint32, prefix string, step *pb.AdoptionStep) 
 	puts = slices.DeleteFunc(puts, func(put record.TxnOp) bool {
 		d, _ := record.DroppedOf(put.Key)
 		current, found, err := state.Get(s.rows, d.Record, 0)
-		return err == nil && found && bytes.Equal(current.Value, put.Value)
+		return err == nil && found && normalize.SameValue(d.Record.Kind, current.Value, put.Value)
 	})
 	value, failed := local.Encode(now)
 	w := record.Writer{Actor: "federation", Message: "arrived after a takeover"}

@@ -1,7 +1,6 @@
 package adoption
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/upgrade/normalize"
 )
 
 // Standing reports whether a peer is the home of a placement, and names a region that has taken one over
@@ -142,7 +142,7 @@ func setAsideBy(r state.Reader, in Space, ns *record.FederatedNamespace, peer *p
 		if err != nil || one == nil || ns.Home(one.Kept.Key.Name).Home != state.AliasSelf {
 			return err
 		}
-		if one.Kept.Deleted || one.Current == nil || !bytes.Equal(one.Current.Value, one.Kept.Value) {
+		if one.Kept.Deleted || one.Current == nil || !normalize.SameValue(one.Kept.Key.Kind, one.Current.Value, one.Kept.Value) {
 			c.add(one.Kept.Key.Kind, one.Kept.Deleted)
 		}
 		return nil

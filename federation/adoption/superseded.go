@@ -1,7 +1,6 @@
 package adoption
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -10,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/upgrade/normalize"
 )
 
 // Bounds of one transaction, of one round of the duty, and of a list.
@@ -166,7 +166,7 @@ func superseded(r state.Reader, k record.Key, home [16]byte) (*Superseded, error
 	kept.Key = original
 	versions, err := state.History(r, original, record.ConfigVersions)
 	last := slices.IndexFunc(versions, func(v record.Record) bool { return v.Origin.Home == home })
-	if err != nil || last >= 0 && bytes.Equal(versions[last].Value, kept.Value) {
+	if err != nil || last >= 0 && normalize.SameValue(original.Kind, versions[last].Value, kept.Value) {
 		return nil, err
 	}
 	one := &Superseded{Kept: kept}

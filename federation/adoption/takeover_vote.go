@@ -1,7 +1,6 @@
 package adoption
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 
@@ -10,6 +9,7 @@ import (
 	"supercluster/federation/local"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/upgrade/normalize"
 )
 
 // commit plans a step for every pending placement before it proposes any, so that a takeover does not
@@ -127,7 +127,7 @@ func (s *space) keepAccepted(prefix string, lost uint32) (puts []record.TxnOp, e
 				return
 			}
 			own, found, getErr := state.Get(s.rows, d.Record, 0)
-			if err, seen[d.Key()] = getErr, true; !found || !bytes.Equal(own.Value, e.Value) {
+			if err, seen[d.Key()] = getErr, true; !found || !normalize.SameValue(k.Kind, own.Value, e.Value) {
 				puts = append(puts, record.TxnOp{Type: record.TxnPut, Key: d.Key(), Value: e.Value, Attributes: record.Attributes{Format: e.Attributes.Format}})
 			}
 		})

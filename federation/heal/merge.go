@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/upgrade/normalize"
 )
 
 // merged is the decision about one record that a peer's copy has or lacks.
@@ -119,7 +120,8 @@ func (l *loss) mergePresent(r state.Reader, m *merged, in *localSpace, mine *rec
 		return err
 	}
 	home := m.key.Regional || in.Home(m.key.Name).Home == state.AliasSelf
-	equal := mine.ModifyRevision > 0 && bytes.Equal(mine.Value, entry.Value) && mine.Attributes.Format == entry.Attributes.Format
+	equal := mine.ModifyRevision > 0 && normalize.SameValue(mine.Key.Kind, mine.Value, entry.Value) &&
+		mine.Attributes.Format == entry.Attributes.Format
 	switch {
 	case !home && len(l.h.found.Obstacles) > 0: // the placement may still be recovered
 		m.unplaced = true

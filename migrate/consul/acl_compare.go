@@ -30,8 +30,6 @@ type aclSide map[string]map[string]*aclObject
 type aclState struct {
 	there, here aclSide
 	settings    aclSettings
-	// olderServers is set if the servers cannot report permissions.
-	olderServers bool
 	// rebuilt is the result of seemsRebuilt, once it is known.
 	rebuilt *bool
 	region  string
@@ -227,7 +225,7 @@ func describeAccess(q consulacl.Question) string {
 func (m *importer) answer(
 	ctx context.Context, a *aclState, o *aclObject, accessor string, questions []consulacl.Question,
 ) (answers []bool, err error) {
-	if m.DryRun || a.olderServers {
+	if m.DryRun {
 		holder := a.predict(o)
 		for _, q := range questions {
 			allowed, _ := q.Allowed(holder, predictedTenant, predictedTenant) // the questions are valid

@@ -74,10 +74,7 @@ const dnsWarning = `a server here answers DNS queries without a token, which Con
 
 // keepSettings turns on the restrictions that the source has. It never turns one off.
 func (m *importer) keepSettings(ctx context.Context, a *aclState) error {
-	_, err := m.target.get(ctx, settingsPath, &a.settings)
-	if _, a.olderServers = responded(err, http.StatusNotImplemented); a.olderServers {
-		m.report.unverified("the permissions of tokens here", "the servers are too old to report them, so they were computed")
-	} else if err != nil {
+	if _, err := m.target.get(ctx, settingsPath, &a.settings); err != nil {
 		return err
 	}
 	want := a.settings
@@ -89,7 +86,7 @@ func (m *importer) keepSettings(ctx context.Context, a *aclState) error {
 		want.EnforceLocalTokens = want.EnforceLocalTokens || method.TokenLocality != "global"
 	}
 	switch {
-	case want == a.settings || a.olderServers || m.VerifyOnly:
+	case want == a.settings || m.VerifyOnly:
 	case m.DryRun:
 		a.settings = want
 	default:
@@ -100,7 +97,7 @@ func (m *importer) keepSettings(ctx context.Context, a *aclState) error {
 		}
 	}
 	if want.EnforceLocalTokens && !a.settings.EnforceLocalTokens {
-		m.report.unverified("local tokens in other datacenters", "they can use ?dc= here until an import runs at feature level 8")
+		m.report.unverified("local tokens in other datacenters", "they can use ?dc= here until an import has set the restriction")
 	}
 	return nil
 }

@@ -136,7 +136,7 @@ func (c *converter) consumerOf(n *node, username, hash string) *pb.Consumer {
 		c.result.Default("Some passwords have apr1 (MD5) hashes, which work but are weak. Replace them with `supercluster consumer password NAME`.")
 	}
 	if apr1.IsSHA(hash) {
-		c.result.Default("Some passwords have {SHA} hashes, which are weak and require feature level 8. " +
+		c.result.Default("Some passwords have {SHA} hashes, which work but are weak. " +
 			"Replace them with `supercluster consumer password NAME`.")
 	}
 	u.admitted, u.hash = true, hash

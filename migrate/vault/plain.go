@@ -15,7 +15,7 @@ import (
 // says of their copies, and leaves out the values that Vault may have closed to them since.
 
 // scopePrefix and a path follow ledgerPrefix in a key that has a JSON list: the policies of a role, or the starts of the
-// paths on which a policy allows something. Release 0.4.0 does not record it.
+// paths on which a policy allows something. An old import has not recorded it.
 const scopePrefix = originPrefix + "scope/"
 
 func (l *loginImporter) recordScope(ctx context.Context, path string, scope []string) error {

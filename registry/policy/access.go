@@ -25,8 +25,6 @@ const (
 	// AuthCheckMetadata is the gRPC metadata key under which proxies send a pb.AuthCheck to that
 	// service, in base64url without padding.
 	AuthCheckMetadata = "supercluster-auth-check"
-	// AuthCheckMetadataLevel8 replaces it for a check that the service of release 0.4.0 would misread, so that it fails there.
-	AuthCheckMetadataLevel8 = "supercluster-auth-check-8"
 	// AuthTokenMetadata is the metadata key for the name of the header in which the proxy has
 	// already looked for a token.
 	AuthTokenMetadata = "supercluster-auth-token-header"
@@ -54,20 +52,6 @@ func TakesConsumers(m *pb.Access) bool { return m.GetApiKey() != nil || m.GetBas
 // ConsumerNamespace returns the namespace whose consumers a policy accepts.
 func ConsumerNamespace(m *pb.Access) string {
 	return cmp.Or(m.GetConsumerNamespace(), m.GetNamespace())
-}
-
-// BorrowsCredentials reports whether a policy names the consumers or the service of another namespace, an origin, or a
-// set of users. A server below feature level 8 would ask the wrong ones, or none.
-func BorrowsCredentials(m *pb.Access) bool {
-	return m.GetConsumerNamespace()+m.GetExternal().GetNamespace()+m.GetExternal().GetOrigin()+m.GetBasic().GetUserSet() != ""
-}
-
-// AuthCheckKey returns the metadata key under which proxies send the check of a policy.
-func AuthCheckKey(m *pb.Access) string {
-	if m.GetBasic().GetUserSet() != "" {
-		return AuthCheckMetadataLevel8
-	}
-	return AuthCheckMetadata
 }
 
 // TakesClaims reports whether a policy accepts tokens or logins.
@@ -279,19 +263,13 @@ func IsExternalMethod(method string) bool {
 	return slices.Contains([]string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"}, method)
 }
 
-// IsSubrequest reports whether a check sends all headers, or has a host or a method of its own. These
-// settings require feature level 7.
+// IsSubrequest reports whether a check sends all headers, or has a host or a method of its own.
 func IsSubrequest(x *pb.ExternalAuthorization) bool {
 	return x.GetSendAll() || x.GetHeaders()[ExternalHost] != "" || x.GetHeaders()[ExternalMethod] != ""
 }
 
 func hasHTTPCheckSettings(x *pb.ExternalAuthorization) bool {
 	return x.GetSendAll() || x.GetAccept_2Xx() || x.GetLoginUrl() != "" || len(x.GetHeaders()) > 0
-}
-
-// IsHardenedAccess reports whether a policy has settings that require feature level 6.
-func IsHardenedAccess(m *pb.Access) bool {
-	return len(m.GetDeny()) > 0 || hasHTTPCheckSettings(m.GetExternal())
 }
 
 func normalDeny(rules []*pb.AccessRule) error {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -34,12 +33,6 @@ func ConnectionProtocol(c *pb.BackendConnection) pb.Protocol {
 func IsURIName(name string) bool {
 	_, err := netip.ParseAddr(name)
 	return err != nil && strings.Contains(name, ":")
-}
-
-// HasConnections reports whether a backend or a mirror of a route has `connection`.
-func HasConnections(r *pb.Route) bool {
-	return slices.ContainsFunc(MirrorsOf(r), func(m *pb.Mirror) bool { return m.GetConnection() != nil }) ||
-		slices.ContainsFunc(r.GetBackends(), func(b *pb.Backend) bool { return b.GetConnection() != nil })
 }
 
 // normalRouteConnections checks the connections of the backends and mirrors of a route.

@@ -122,10 +122,3 @@ func normalSessions(field string, l *pb.GatewayListener) error {
 	}
 	return nil
 }
-
-// ListenerProtects reports whether a listener would admit more, or misjudge its clients, in a version
-// that knows only the settings of feature level 5.
-func ListenerProtects(l *pb.GatewayListener) bool {
-	return l.GetProxyProtocol() || len(l.GetTrustedNetworks())+len(l.GetAllowClients())+len(l.GetDenyClients()) > 0 ||
-		l.GetNormalizeSlashes() || l.GetDropUnderscoreHeaders() || l.GetMinTlsVersion() == "1.3" || valid.IsSocket(l.GetAddress())
-}

@@ -34,12 +34,6 @@ func onlyPassesHosts(l *pb.GatewayListener) bool {
 	return !slices.ContainsFunc(l.GetForward(), func(f *pb.Forward) bool { return !f.GetPassthrough() || len(f.GetHosts()) == 0 })
 }
 
-// HasLevel7Forwards reports whether a version that knows only `service` and `port` would forward the
-// connections of a listener incorrectly.
-func HasLevel7Forwards(l *pb.GatewayListener) bool {
-	return slices.ContainsFunc(l.GetForward(), func(f *pb.Forward) bool { return len(f.GetBackends()) > 0 || f.GetPassthrough() })
-}
-
 // normalForward checks where one forward entry of a listener leads.
 func normalForward(field string, l *pb.GatewayListener, f *pb.Forward) error {
 	switch {

@@ -24,15 +24,6 @@ const (
 	maxEmptyExceptions = 2
 )
 
-// IsHardenedRoute reports whether a route uses a field that versions below feature level 6 would ignore.
-func IsHardenedRoute(r *pb.Route) bool {
-	m, rewrite, redirect := r.GetMatch(), r.GetRewrite(), r.GetRedirect()
-	return r.GetPriority() != 0 || len(r.GetListeners()) > 0 || r.GetFiles() != nil ||
-		m.GetStartsWith() != "" || m.GetHostPattern() != "" || len(m.GetClients()) > 0 || m.GetExcept() != nil ||
-		rewrite.GetHostTemplate() != "" || rewrite.GetDropQuery() ||
-		redirect.GetDropQuery() || redirect.GetRegex() != "" || redirect.GetUrl() != ""
-}
-
 // normalScope checks the priority, the order and the listeners of a route.
 func normalScope(out *pb.Route) error {
 	if p := out.GetPriority(); p < -maxPriority || p > maxPriority {

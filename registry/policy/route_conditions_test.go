@@ -58,9 +58,7 @@ func TestNormalizeRoute_ConditionsAndTargets(t *testing.T) {
 		if !strings.Contains(text, "redirect") {
 			text += ` service: "web"`
 		}
-		if r := checkText(t, &pb.Route{}, text+` hosts: "a"`, want, NormalizeRoute); want == "" && !IsHardenedRoute(r) {
-			t.Errorf("%s does not require feature level 6", text)
-		}
+		checkText(t, &pb.Route{}, text+` hosts: "a"`, want, NormalizeRoute)
 	}
 }
 
@@ -76,9 +74,7 @@ func TestNormalizeTransform_Templates(t *testing.T) {
 		`response {headers {skip_errors: "a"}}`:                                                      "not a header that this policy sets",
 		`response {headers {replace {name: "a"}}}`:                                                   "is empty",
 	} {
-		if m := checkText(t, &pb.Transform{}, text, want, NormalizeTransform); want == "" && !HasHeaderTemplates(m) {
-			t.Errorf("%s does not require feature level 6", text)
-		}
+		checkText(t, &pb.Transform{}, text, want, NormalizeTransform)
 	}
 	m := checkText(t, &pb.Transform{}, `request {headers {set_template {key: "X-Real-IP" value: "${client_ip}"}}}`, "", NormalizeTransform)
 	if got := m.GetRequest().GetHeaders().GetRemove(); !slices.Equal(got, []string{"x-real-ip"}) {

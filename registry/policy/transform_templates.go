@@ -21,13 +21,6 @@ const (
 // removes them before it sends the message.
 const ScratchHeaderPrefix = template.ScratchHeaderPrefix
 
-// HasHeaderTemplates reports whether a transform uses header changes that require feature level 6.
-func HasHeaderTemplates(t *pb.Transform) bool {
-	return slices.ContainsFunc([]*pb.HeaderChange{t.GetRequest().GetHeaders(), t.GetResponse().GetHeaders()}, func(h *pb.HeaderChange) bool {
-		return len(h.GetSetTemplate())+len(h.GetAddTemplate())+len(h.GetReplace())+len(h.GetSkipErrors()) > 0
-	})
-}
-
 // WrittenHeaders returns the sorted names of the headers that a change sets or adds.
 func WrittenHeaders(h *pb.HeaderChange) (names []string) {
 	for _, values := range []map[string]string{h.GetSet(), h.GetAdd(), h.GetSetTemplate(), h.GetAddTemplate()} {

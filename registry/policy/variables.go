@@ -10,15 +10,9 @@ import (
 	"supercluster/registry/policy/template"
 )
 
-// Level8Variables returns the variables in the templates of a record that release 0.4.0 does not have.
-func Level8Variables(m proto.Message) (names []string) {
-	texts := templatesOf(m)
-	for _, name := range []string{template.Certificate, template.CertificateIssuer, template.CertificateStatus, template.EscapedURI} {
-		if slices.ContainsFunc(texts, func(text string) bool { return template.Read(text).Uses(name) }) {
-			names = append(names, name)
-		}
-	}
-	return names
+// UsesVariable reports whether a template of a record uses a variable.
+func UsesVariable(m proto.Message, name string) bool {
+	return slices.ContainsFunc(templatesOf(m), func(text string) bool { return template.Read(text).Uses(name) })
 }
 
 func templatesOf(m proto.Message) (texts []string) {

@@ -138,7 +138,6 @@ func (r Replica) Adopt(txn *record.Txn, label string) (err error) {
 		op.Value, err = r.decoded.encodeAs(item.Name, meta)
 		txn.Then = append(txn.Then, op)
 	}
-	txn.Needs = record.LevelSurvival
 	return err
 }
 

@@ -65,7 +65,6 @@ func (p *Policy) putAdoption(item Item, r *record.Record) {
 func PutAdoption(txn *record.Txn, a *Adoption) {
 	Require(txn, a.Item.Key(), a.Revision)
 	putSetting(txn, a.Item, &pb.StoredSharingSetting{Adoption: a.AccessAdoption})
-	txn.Needs = record.LevelSurvival
 }
 
 // Adoption returns the adoption with a label that this region follows, or nil.

@@ -212,7 +212,6 @@ func PutGranted(txn *record.Txn, t *Token) error {
 		return fault.Wrap(fault.Invalid, err, "cannot encode the token")
 	}
 	Require(txn, t.RecordKey(), t.Revision)
-	txn.Needs = record.LevelRecovery
 	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: t.RecordKey(), Value: value})
 	return nil
 }

@@ -97,7 +97,7 @@ func (v Version) Replace(txn *record.Txn, key record.Key, next Version) {
 		op.Value, _ = json.Marshal(next) // it has no field that can fail
 	}
 	Require(txn, key, v.Revision)
-	txn.Then, txn.Needs = append(txn.Then, op), record.LevelSurvival
+	txn.Then = append(txn.Then, op)
 }
 
 // AccessorIn returns the accessor in the replica of a token, or "".

@@ -87,7 +87,7 @@ func copyMeta(home uint32, version int64) *pb.Meta {
 
 // Derive returns the next transaction that brings the copies, and the kept links to editors, up to date. It is empty if they are.
 func (p *Policy) Derive() (*record.Txn, error) {
-	txn, size := &record.Txn{Shard: record.ShardSystem, Needs: record.LevelSurvival}, 0
+	txn, size := &record.Txn{Shard: record.ShardSystem}, 0
 	for s := range under(p.shared, byItem) {
 		switch {
 		case len(txn.Then) >= maxDerived || size >= maxDerivedBytes:

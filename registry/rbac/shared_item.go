@@ -30,7 +30,7 @@ const (
 	ItemAdoption   = "adoption" // named by its label
 )
 
-// adoptedPrefix starts the name of the replica of an adopted record, so that release 0.4.0 ignores it.
+// adoptedPrefix starts the name of the replica of an adopted record.
 const adoptedPrefix = "adopted/"
 
 // SharingPrefix starts the names of the settings of links and revocations.

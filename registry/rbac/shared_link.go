@@ -61,7 +61,6 @@ func (p *Policy) ForgetLinkOp(l *record.Link) (record.Op, bool) {
 func putSetting(txn *record.Txn, item Item, m *pb.StoredSharingSetting) {
 	m.Written = timestamppb.New(time.Unix(0, txn.Writer.Time))
 	value, _ := proto.Marshal(m) // its strings are valid UTF-8
-	txn.Needs = record.LevelRecovery
 	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: item.Key(), Value: value})
 }
 

@@ -193,14 +193,13 @@ func (p *Policy) Describe(t *Token) *pb.Token {
 
 // NewTxn returns an empty transaction on access control records.
 func NewTxn() *record.Txn {
-	return &record.Txn{Shard: record.ShardSystem, Needs: record.LevelHardened}
+	return &record.Txn{Shard: record.ShardSystem}
 }
 
 // AddToken adds the creation of a token to a transaction. It sets the hash in stored.
 func (p *Policy) AddToken(txn *record.Txn, token string, stored *pb.StoredToken) error {
 	if len(stored.GetRegions()) > 0 {
 		stored.Shared = &pb.SharedToken{Origin: p.regionAt(record.ScopeRegion).ID, Accessor: Accessor(token)}
-		txn.Needs = record.LevelRecovery
 	}
 	hash := storedHash(token, stored.GetShared())
 	stored.Hash = hash[:]

@@ -62,7 +62,7 @@ func ImportedFrom(m *pb.Secret) string {
 }
 
 // ClaimedMount returns the mount that a secret says it belongs to, or "" if only its name can tell.
-// Release 0.4.0 does not store the mount, so the messages of the versions stand in for it.
+// An old secret has no stored mount, so the messages of its versions stand in for it.
 func ClaimedMount(m *pb.Secret) string {
 	if m.GetVaultMount() != "" {
 		return m.GetVaultMount()

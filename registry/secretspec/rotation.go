@@ -130,12 +130,6 @@ func PostgresAddresses(p *pb.PostgresRotation) []string {
 	return append([]string{p.GetAddress()}, p.GetFallbackAddresses()...)
 }
 
-// NeedsSurvival reports whether release 0.4.0 would misread some rotation settings.
-func NeedsSurvival(r *pb.SecretRotation) bool {
-	p := r.GetPostgres()
-	return p.GetInPlace() || len(p.GetFallbackAddresses()) > 0 || p.GetConnectTimeout() != nil || p.GetSslmode() == "verify-ca"
-}
-
 func checkRotation(m *pb.Secret) error {
 	const field = "secret.rotation"
 	r := m.GetRotation()

@@ -72,17 +72,6 @@ func TestCheckRotation_Rejects(t *testing.T) {
 	}
 }
 
-func TestNeedsSurvival(t *testing.T) {
-	for settings, want := range map[string]bool{
-		`in_place: true`: true, `fallback_addresses: "db"`: true, `connect_timeout {seconds: 1}`: true, `sslmode: "verify-ca"`: true,
-		`sslmode: "require"`: false,
-	} {
-		if got := NeedsSurvival(rotating(t, "postgres {"+settings+"}").GetRotation()); got != want {
-			t.Errorf("%s: got %t", settings, got)
-		}
-	}
-}
-
 func TestPostgresAddress(t *testing.T) {
 	for address, want := range map[string]uint16{
 		"db": 5432, "DB.example.:6432": 6432, "192.0.2.1:1": 1, "[2001:db8::1]": 5432, "[2001:db8::1]:2": 2,

@@ -50,8 +50,8 @@ func State(v *pb.SecretVersion, now time.Time) string {
 }
 
 // ExpiresFromTTL reports whether the expiry of a version came from the TTL of its secret. Such an expiry
-// starts again, like Vault's delete_version_after. Versions from below feature level 7 do not record
-// this, so it is inferred for them.
+// starts again, like Vault's delete_version_after. Old versions do not record this,
+// so it is inferred for them.
 func ExpiresFromTTL(m *pb.Secret, v *pb.SecretVersion) bool {
 	switch {
 	case v.GetExpires() == nil:

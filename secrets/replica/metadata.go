@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,6 +14,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
 	"supercluster/registry/valid"
+	"supercluster/upgrade/normalize"
 )
 
 const (
@@ -44,18 +44,6 @@ func shared(m *pb.Secret) *pb.Secret {
 	})
 }
 
-// survivalMark precedes the sslmode of rotation settings that release 0.4.0 would misread. That release then discards them as invalid.
-const survivalMark = "8:"
-
-// sharedRotation returns rotation settings in the form that other regions get.
-func sharedRotation(r *pb.SecretRotation) *pb.SecretRotation {
-	if secretspec.NeedsSurvival(r) {
-		r = proto.CloneOf(r)
-		r.Postgres.Sslmode = survivalMark + r.GetPostgres().GetSslmode()
-	}
-	return r
-}
-
 // accept validates the metadata from another region, and returns its shared part.
 func accept(received *pb.Secret) (*pb.Secret, error) {
 	m := &pb.Secret{}
@@ -78,9 +66,7 @@ func accept(received *pb.Secret) (*pb.Secret, error) {
 	if last != status.GetVersion() {
 		return nil, fault.New(fault.Invalid, "the current version of the secret is not its last")
 	}
-	if p := status.GetPausedRotation().GetPostgres(); p != nil {
-		p.Sslmode = strings.TrimPrefix(p.GetSslmode(), survivalMark)
-	}
+	normalize.Message(status.GetPausedRotation())
 	if secretspec.Check(&pb.Secret{Rotation: status.GetPausedRotation()}) != nil {
 		status.PausedRotation = nil // the method of a later release must not keep the values from the copy
 	}

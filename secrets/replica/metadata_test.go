@@ -60,19 +60,16 @@ func TestAccept(t *testing.T) {
 	}
 }
 
-func TestSharedRotation_IsInvalidForOlderRegions(t *testing.T) {
+func TestAccept_NormalizesTheRotation(t *testing.T) {
 	settings := &pb.SecretRotation{Postgres: &pb.PostgresRotation{Address: "db", Role: "app", AdminSecret: "admin", InPlace: true}}
 	if err := secretspec.Check(&pb.Secret{Rotation: settings}); err != nil {
 		t.Fatal(err)
 	}
-	sent := sharedRotation(settings)
+	sent := proto.CloneOf(settings)
+	sent.Postgres.Sslmode = "8:" + sent.GetPostgres().GetSslmode()
 	got, err := accept(&pb.Secret{Status: &pb.SecretStatus{Created: testVersion(1, 1).GetCreated(), PausedRotation: sent}})
 	if err != nil || !proto.Equal(got.GetStatus().GetPausedRotation(), settings) {
 		t.Errorf("got %v, %v", got, err)
-	}
-	sent.Postgres.InPlace = false // as release 0.4.0 reads it
-	if secretspec.Check(&pb.Secret{Rotation: sent}) == nil {
-		t.Error("an older region would create logins")
 	}
 }
 

@@ -275,7 +275,7 @@ func (s *sending) sendMetadata(ctx context.Context, removals []record.TxnOp, sta
 		}
 		contents.VaultMount = cmp.Or(mount.Path, secretspec.SharedMount(s.id.name))
 		rec.Successor = s.secret.Message.GetStatus().GetSuccessor()
-		contents.Status.PausedRotation = sharedRotation(cmp.Or(s.secret.Message.GetRotation(), contents.GetStatus().GetPausedRotation()))
+		contents.Status.PausedRotation = cmp.Or(s.secret.Message.GetRotation(), contents.GetStatus().GetPausedRotation())
 		if rec.Revision = revision; s.secret.Message.GetStatus().GetRestoreProblem() != "" {
 			contents.Status.RestoreProblem = reasonRestored // the text can name other regions
 		}

@@ -182,8 +182,6 @@ func TestRealGRPCClients_OlderBootstrapsPassRoutesForAllHosts(t *testing.T) {
 	f := feature{calls: map[string]any{"web /a.B/C": "web1", "web /a.Moved/C": "web1", "web /a.Next/C": "next1", "next /a.Moved/C": "next1"}}
 	t.Run("envoy", func(t *testing.T) { f.check(t, m.sidecar()) })
 	f.calls["web.staging /a.Moved/C"] = "staging1"
-	m.put(`route {namespace: "staging" name: "https" hosts: "web.staging" redirect {scheme: "https"}}`) // release 0.4.0 omits these
-	m.put(`route {name: "ok" hosts: "next" prefix: "/a.Moved/" answer {status: 200}}`)
 	for _, language := range allLanguages {
 		t.Run(language, func(t *testing.T) { f.check(t, startClient(t, language, bootstrap)) })
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestFrontends_LastWriteWins(t *testing.T) {
-	s := newStore(t, record.LevelRecovery)
+	s := newStore(t)
 	expect := func(want string) {
 		t.Helper()
 		got := ""
@@ -34,7 +34,7 @@ func TestFrontends_LastWriteWins(t *testing.T) {
 }
 
 func TestInvalidResources(t *testing.T) {
-	s := newStore(t, record.LevelRecovery)
+	s := newStore(t)
 	rejects := func(field, format string, values ...string) {
 		for _, value := range values {
 			err := s.put(fmt.Sprintf(format, value))
@@ -78,7 +78,7 @@ func TestOutboundOf(t *testing.T) {
 		{deny, []string{allow, other}, "true []"},
 		{deny, []string{ten, small}, "true [10.1.0.0/16]"},
 	} {
-		s := newStore(t, record.LevelRecovery)
+		s := newStore(t)
 		s.check(s.put(`mesh {name: "all" target {kind: TARGET_KIND_TENANT} ` + c.tenant + `}`))
 		var ops []record.Op
 		for n, settings := range c.service {
@@ -91,16 +91,6 @@ func TestOutboundOf(t *testing.T) {
 		}
 		if o := OutboundOf(s.View(), registry.ServiceOf("", "team", "web")); fmt.Sprint(o.Deny, o.Networks) != c.want {
 			t.Errorf("%+v: got %t %v", c, o.Deny, o.Networks)
-		}
-	}
-}
-
-func TestOutbound_NeedsLevel7(t *testing.T) {
-	s := newStore(t, record.LevelHardened)
-	for settings, want := range map[string]bool{other: false, deny: true, ten: true, other + `locked: "outbound"`: true} {
-		op, err := s.putOp(`mesh {name: "all" target {kind: TARGET_KIND_TENANT} ` + settings + `}`)
-		if s.check(err); (op.Level() == record.LevelRecovery) != want {
-			t.Errorf("%s needs level %d", settings, op.Level())
 		}
 	}
 }

@@ -20,8 +20,8 @@ type store struct {
 	changes registry.Changes
 }
 
-func newStore(t *testing.T, level uint32) *store {
-	s := &store{Region: memregion.NewWith(t, memregion.Config{Level: level}), t: t}
+func newStore(t *testing.T) *store {
+	s := &store{Region: memregion.New(t), t: t}
 	s.check(s.put(`namespace {name: "team"}`))
 	return s
 }

@@ -68,7 +68,7 @@ func SettleOp(v *registry.View, w record.Writer) (record.Op, bool) {
 	if len(pins) == 0 {
 		return record.Op{}, false
 	}
-	txn := &record.Txn{Shard: record.ShardSystem, Writer: w, Needs: record.LevelRecovery}
+	txn := &record.Txn{Shard: record.ShardSystem, Writer: w}
 	for _, p := range pins[:min(len(pins), maxPinChanges)] {
 		change := record.TxnOp{Type: record.TxnDelete, Key: p.Key()}
 		if p.Revision == 0 {

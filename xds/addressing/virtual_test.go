@@ -46,7 +46,7 @@ func TestPreferred_NeverChanges(t *testing.T) {
 // collision before the next write, no service's address changes while it exists.
 func TestAddressOf_RandomHistories(t *testing.T) {
 	for seed := range uint64(40) {
-		random, s, prompt := rand.New(rand.NewPCG(seed, 1)), newStore(t, record.LevelRecovery), seed%2 == 0
+		random, s, prompt := rand.New(rand.NewPCG(seed, 1)), newStore(t), seed%2 == 0
 		for range 60 {
 			old := s.View()
 			before := addresses(t, old)
@@ -76,7 +76,7 @@ func TestAddressOf_RandomHistories(t *testing.T) {
 }
 
 func TestAddressOf_SurvivesRecreation(t *testing.T) {
-	s, first, second := newStore(t, record.LevelRecovery), service(colliding[1]), service(colliding[0])
+	s, first, second := newStore(t), service(colliding[1]), service(colliding[0])
 	s.toggle(first, "a")
 	if _, needed := SettleOp(s.View(), record.Writer{}); needed {
 		t.Fatal("a service without a collision causes a write")
@@ -99,7 +99,7 @@ func TestAddressOf_SurvivesRecreation(t *testing.T) {
 }
 
 func TestSettleOp_RemovesSurplusPins(t *testing.T) {
-	s := newStore(t, record.LevelRecovery)
+	s := newStore(t)
 	s.toggle(service("p0"), "a")
 	tenant, _ := s.View().Tenant("default")
 	pin := func(tenant uint32, n int) {
@@ -119,7 +119,7 @@ func TestSettleOp_RemovesSurplusPins(t *testing.T) {
 }
 
 func TestVirtual_Ports(t *testing.T) {
-	s := newStore(t, record.LevelRecovery)
+	s := newStore(t)
 	s.check(s.put(`service {name: "web" ports: [{name: "metrics" port: 9090}, {name: "admin"}, {name: "http" port: 8000}, {name: "raw" port: 8001 protocol: PROTOCOL_TCP}]}`))
 	ports := map[string]uint32{"metrics": 31000, "admin": 8081, "debug": 9090, "http": 80, "raw": 80}
 	op, _, err := registry.RegisterOp(s.View(), &pb.Instance{Service: "web", Address: "10.0.0.1", Port: 80, Ports: ports}, registry.Write{})

@@ -58,7 +58,7 @@ func authenticating(level *pb.Access, later []*pb.Access, id identity) (*extauth
 	}
 	service := authorizationService(ir.AuthCluster, envoyconf.RetryOnSafe, durationpb.New(limit))
 	service.GrpcService.InitialMetadata = []*corev3.HeaderValue{
-		{Key: policy.AuthCheckKey(level), Value: base64.RawURLEncoding.EncodeToString(encoded)},
+		{Key: policy.AuthCheckMetadata, Value: base64.RawURLEncoding.EncodeToString(encoded)},
 	}
 	if j := level.GetJwt(); policy.ProxyVerifies(j) { // for the challenges of a 401
 		name := cmp.Or(j.GetHeader(), "authorization")

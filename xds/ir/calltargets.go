@@ -60,7 +60,7 @@ func (m *Mesh) Resolve(v *registry.View, namespace, target string) (r Resolution
 	}
 	switch c := m.clusters[r.Foreign]; {
 	case r.Foreign != "":
-		theirs := m.routesOfCluster(c)
+		theirs := m.Calls(c)
 		if c.Region == "" && (m.hasHost(c.Service.Namespace, host) || !m.hasHost(c.Service.Namespace, c.Name)) {
 			theirs = m.callsTo(host, c)
 		}

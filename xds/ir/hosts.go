@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"supercluster/registry"
-	"supercluster/xds/internal/callmatch"
 	"supercluster/xds/naming"
 )
 
@@ -98,25 +97,8 @@ func (m *Mesh) Host(role Role, namespace, name string) (Host, bool) {
 	return h, true
 }
 
-// Calls returns the routes of a gRPC client that names a cluster: those of the registry for that host, then the cluster. As in
-// earlier releases, such a client skips the routes that respond without refusing the request.
+// Calls returns the routes of a gRPC client that names a cluster, which are those that a sidecar has for that name.
 func (m *Mesh) Calls(c Cluster) []Route {
-	routes := m.routesOfCluster(c)
-	responds := func(r Route) bool {
-		return r.Rule.GetRedirect() != nil || r.Rule.GetAnswer() != nil && !callmatch.Refuses(r.Rule) ||
-			r.Rule.GetFiles() != nil && r.Rule.GetService() == ""
-	}
-	if !slices.ContainsFunc(routes, responds) {
-		return routes
-	}
-	if routes = slices.DeleteFunc(slices.Clone(routes), responds); !coverAll(routes) {
-		routes = append(routes, ToCluster(c))
-	}
-	return routes
-}
-
-// routesOfCluster returns the routes that a sidecar has for the name of a cluster.
-func (m *Mesh) routesOfCluster(c Cluster) []Route {
 	if c.Region == "" {
 		if h, ok := m.Host(RoleSidecar, c.Service.Namespace, c.Name); ok {
 			return h.Routes

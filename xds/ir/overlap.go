@@ -131,7 +131,7 @@ func (v Overlaps) WarningsWithReasons(r *pb.Route, targets Targets) []fault.Warn
 	}
 	all = slices.Concat(all, v.rewriteWarnings(r), matchWarnings(r), portWarnings(r.GetRedirect()), wording.VariableWarnings(r))
 	if size := wording.ExpressionSize(r); size > wording.SmallExpression {
-		all = append(all, fmt.Sprintf("its regular expression has about %d instructions: this needs no action, unless a proxy has a bootstrap file that is handwritten or from release 0.1.0, where re2.max_program_size.error_level is 100", size))
+		all = append(all, fmt.Sprintf("its regular expression has about %d instructions: this needs no action, unless a proxy has a handwritten or very old bootstrap file, in which re2.max_program_size.error_level is 100", size))
 	}
 	if to := r.GetService(); to != "" {
 		all = append(all, missing(to, r.GetPort(), targets("", to), "requests fail with 503")...)

@@ -11,8 +11,6 @@ const (
 	ResolverEnvoy Resolver = iota
 	// ResolverBuiltin can also avoid single addresses of a host, and use Unix sockets in the same cluster.
 	ResolverBuiltin
-	// ResolverPlain can do none of that. It is the built-in proxy of release 0.4.0.
-	ResolverPlain
 )
 
 // SetResolver sets the resolver of the clients. It must be called before the first Step.

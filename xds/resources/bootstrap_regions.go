@@ -9,9 +9,6 @@ import (
 const (
 	// MetadataFailover is "true" in the node.metadata of a client that also lists the servers of other regions.
 	MetadataFailover = "sc.failover"
-	// FailoverHeader is "region NAME" on the stream of such a proxy. It makes the servers of other regions reject the
-	// stream if they run release 0.4.0, which would serve it without checking that they have all of its records.
-	FailoverHeader = "x-failover"
 	// MetadataRelay is set by the relay of a gRPC client, which tries other servers for it. It is RelayRunning if the client has
 	// resources, and otherwise RelayStarting.
 	MetadataRelay = "sc.relay"
@@ -58,7 +55,6 @@ func (o *EnvoyBootstrapOptions) addOtherRegions(bootstrap, metadata object) erro
 			"cluster_name": failoverCluster,
 			"retry_policy": object{"retry_back_off": object{"base_interval": "0.1s", "max_interval": "1s"}},
 		},
-		"initial_metadata": []any{object{"key": FailoverHeader, "value": "region " + o.Region}},
 	}}
 	return nil
 }

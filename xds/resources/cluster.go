@@ -125,9 +125,6 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster, certificate *Resource) (*R
 	if err == nil && c.LacksSockets {
 		r.Missing = MissingSockets
 	}
-	if err == nil && lacksHostNames(c) {
-		r.Missing |= MissingHostNames
-	}
 	return r.naming(secrets), err
 }
 

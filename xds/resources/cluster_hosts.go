@@ -21,24 +21,9 @@ const (
 	FailingAddresses  = "failing"
 )
 
-// MissingHostNames marks the cluster of a route with several https:// hosts, for a proxy that cannot verify each by its name.
-const MissingHostNames Features = 1 << 14
-
-func lacksHostNames(c ir.Cluster) bool {
-	return c.HostSNI && c.Resolved != nil && c.Resolved.Resolver == ir.ResolverPlain && len(certifiedHosts(c)) > 0
-}
-
-// verifiedHosts is certifiedHosts for the proxies that can verify each host by its name.
-func verifiedHosts(c ir.Cluster) []string {
-	if c.Resolved == nil || c.Resolved.Resolver == ir.ResolverPlain {
-		return nil
-	}
-	return certifiedHosts(c)
-}
-
-// certifiedHosts returns the sorted host names of the instances whose certificates may have that name.
-func certifiedHosts(c ir.Cluster) (hosts []string) {
-	if c.Connection != nil || !registry.AcceptsHostNames(c.Service.Namespace, c.Service.Name, c.TLS) {
+// verifiedHosts returns the sorted host names of the instances whose certificates may have that name.
+func verifiedHosts(c ir.Cluster) (hosts []string) {
+	if c.Resolved == nil || c.Connection != nil || !registry.AcceptsHostNames(c.Service.Namespace, c.Service.Name, c.TLS) {
 		return nil
 	}
 	for _, tier := range c.Resolved.Tiers {

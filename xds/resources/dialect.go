@@ -70,27 +70,12 @@ func DialectOf(version string) Dialect {
 	return Dialect{Minor: max(uint32(minor), OldestEnvoy-1)}
 }
 
-// Resolver returns what the clients can do with host names. Built-in proxies learned it together with LinksHosts.
+// Resolver returns what the clients can do with host names.
 func (d Dialect) Resolver() ir.Resolver {
-	switch {
-	case !d.Builtin:
-		return ir.ResolverEnvoy
-	case d.LinksHosts:
+	if d.Builtin {
 		return ir.ResolverBuiltin
 	}
-	return ir.ResolverPlain
-}
-
-// dropUpgrades removes what a built-in proxy of release 0.4.0 would reject. Such proxies also lack LinksHosts.
-func (d Dialect) dropUpgrades(m *routev3.VirtualHost) {
-	if !d.Builtin || d.LinksHosts {
-		return
-	}
-	for _, r := range m.GetRoutes() {
-		if len(r.GetRoute().GetUpgradeConfigs()) > 0 {
-			r.GetRoute().UpgradeConfigs = nil
-		}
-	}
+	return ir.ResolverEnvoy
 }
 
 // Supported reports whether the dialect is that of a supported version.

@@ -80,16 +80,11 @@ func TestBuiltinListener_StaysUnavailableWithoutLogs(t *testing.T) {
 	}
 }
 
-func TestBuiltinHost_UpgradesOnlyForNewProxies(t *testing.T) {
+func TestBuiltinHost_HasUpgrades(t *testing.T) {
 	host := ir.Host{Routes: []ir.Route{{Prefix: "/", Cluster: "web", Rule: &pb.Route{Upgrades: []string{"*"}}}}}
-	for links, want := range map[bool]int{false: 0, true: 1} {
-		batch := &HostBatch{writer: &HostWriter{dialect: Dialect{Builtin: true, LinksHosts: links}}, has: func(string) bool { return true }}
-		vh, _, err := batch.builtinHost(host, nil, retries{})
-		if err == nil {
-			_, err = batch.writer.adapt(vh)
-		}
-		if err != nil || len(vh.GetRoutes()[0].GetRoute().GetUpgradeConfigs()) != want {
-			t.Errorf("linked hosts %t: got %v, %v", links, vh, err)
-		}
+	batch := &HostBatch{writer: &HostWriter{dialect: Dialect{Builtin: true}}, has: func(string) bool { return true }}
+	vh, _, err := batch.builtinHost(host, nil, retries{})
+	if err != nil || len(vh.GetRoutes()[0].GetRoute().GetUpgradeConfigs()) != 1 {
+		t.Errorf("got %v, %v", vh, err)
 	}
 }

@@ -281,7 +281,7 @@ func EnvoyWarning(record proto.Message) string {
 			all = append(all, "`"+field+"` requires the built-in proxy: Envoy "+effect)
 		}
 	}
-	lacks(slices.Contains(policy.Level8Variables(record), template.EscapedURI), "${escaped_uri}", "does not escape it")
+	lacks(policy.UsesVariable(record, template.EscapedURI), "${escaped_uri}", "does not escape it")
 	const rejects = "rejects requests above the limit at once"
 	switch p := record.(type) {
 	case *pb.Limit:

@@ -146,6 +146,5 @@ func (w *HostWriter) adapt(m *routev3.VirtualHost) (Features, error) {
 			r.StatPrefix = ""
 		}
 	}
-	w.dialect.dropUpgrades(m)
 	return w.dialect.host(m)
 }

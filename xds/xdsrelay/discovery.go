@@ -13,7 +13,6 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
@@ -146,9 +145,6 @@ func (s *session) tryServers(ctx context.Context, turn int) (failure error) {
 func (s *session) exchange(ctx context.Context, l *link, server string) error {
 	slow := time.AfterFunc(firstResponse, func() { l.end(errSlow) })
 	defer slow.Stop()
-	if len(s.cfg.Servers) > 1 {
-		ctx = metadata.AppendToOutgoingContext(ctx, resources.FailoverHeader, "region "+s.cfg.Region)
-	}
 	upstream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(l.conn).StreamAggregatedResources(ctx)
 	if err != nil {
 		return err

@@ -212,7 +212,7 @@ func TestRelay_WritesTheNodeItself(t *testing.T) {
 			}
 		}
 		headers, _ := metadata.FromIncomingContext(u.Context())
-		if got := slices.Concat(headers["authorization"], headers[resources.FailoverHeader]); strings.Join(got, ",") != "Bearer first,region eu" {
+		if got := headers["authorization"]; strings.Join(got, ",") != "Bearer first" {
 			r.Errorf("headers: %q", got)
 		}
 	})

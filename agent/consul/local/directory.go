@@ -122,7 +122,7 @@ func (s *State) restore() error {
 			WithHint("delete it, and register the services again")
 	}
 	for id, v := range s.defined.Services {
-		if err := v.Service.Proxy.Normalize(); err != nil { // release 0.3.0 accepted it
+		if err := v.Service.Proxy.Normalize(); err != nil { // an old file can have it
 			s.cfg.Log.Warn("removed an invalid part of a saved service", "service", id, "error", err)
 		}
 	}

@@ -31,10 +31,9 @@ type demands struct {
 	needs    map[string]gateways.Needs
 	complete bool
 	// waiting has the channels that the next pass of each namespace closes.
-	waiting   map[string][]chan struct{}
-	targets   map[string]catalog.Targets
-	version   uint64
-	upgrading bool
+	waiting map[string][]chan struct{}
+	targets map[string]catalog.Targets
+	version uint64
 }
 
 // demand is what gateways need in a namespace.
@@ -148,26 +147,6 @@ func (d *demands) Version() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.version
-}
-
-// Upgrading implements [gateways.Registry].
-func (d *demands) Upgrading() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.upgrading
-}
-
-func (d *demands) setUpgrading(upgrading bool) {
-	if d == nil {
-		return
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.upgrading != upgrading {
-		d.upgrading = upgrading
-		d.version++
-		d.changed()
-	}
 }
 
 func portOf(b gatewayapi.Backend) catalog.ServicePort {

@@ -93,7 +93,6 @@ func (r *reconciler) survey(ctx context.Context, full bool) ([]string, error) {
 	for _, name := range names {
 		r.states.LoadOrStore(name, &state{})
 	}
-	r.demands.setUpgrading(status.GetFeatureLevel() < record.LevelSurvival)
 	r.overview.Store(o)
 	return names, nil
 }

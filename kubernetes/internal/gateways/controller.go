@@ -76,9 +76,7 @@ type Registry interface {
 	Require(needs map[string]Needs, complete bool) map[string]<-chan struct{}
 	// Resolve returns the registry's service and named port for a port of a Service.
 	Resolve(*corev1.Service, gatewayapi.Backend) (service, port string)
-	// Upgrading reports whether the region is known to be below feature level 8.
-	Upgrading() bool
-	// Version changes when Resolve or Upgrading may have another result for the same arguments.
+	// Version changes when Resolve may have another result for the same arguments.
 	Version() uint64
 }
 

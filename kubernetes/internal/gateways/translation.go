@@ -73,7 +73,6 @@ func (p *passes) translateAll(ctx context.Context) (*translation, error) {
 		return l
 	})
 	cluster.StoredChain, cluster.ClassService = p.storedChain(t), p.classService(t)
-	cluster.Upgrading = p.Registry.Upgrading()
 	cluster.Memory, cluster.Objects = &p.memory, make([]map[string]any, 0, len(t.objects))
 	for r, e := range t.objects {
 		if cluster.Objects = append(cluster.Objects, e.Object); p.latest != nil && e.changedAt > p.latest.clock && isRoute(r) {

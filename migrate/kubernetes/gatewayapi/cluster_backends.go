@@ -150,7 +150,7 @@ func (c *cluster) connect(r *rule, b *pb.Backend, service Reference, declared *f
 		return nil, nil
 	}
 	// A sidecar reads the requests on a port that is declared as HTTP, so only its mutual TLS can protect them.
-	tunneled := !c.Upgrading && !expectsPlainHTTP(c.find(service), declared.get("port").number(0))
+	tunneled := !expectsPlainHTTP(c.find(service), declared.get("port").number(0))
 	if settings != nil && (tunneled || r.tls.GetThroughSidecars()) {
 		settings = proto.CloneOf(settings)
 		settings.ThroughSidecars = true

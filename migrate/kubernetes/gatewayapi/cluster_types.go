@@ -34,8 +34,6 @@ type Cluster struct {
 	ClassService func(class Reference) (annotations map[string]string, exists bool)
 	// Unready is optional. It reports whether a Service has no ready endpoint.
 	Unready func(service Reference) bool
-	// Upgrading is set while the region is below feature level 8. Annotations that need it are then not applied.
-	Upgrading bool
 	// Memory is optional, and speeds up a series of translations.
 	Memory *Memory
 }

@@ -39,7 +39,7 @@ func (a *annotations) readAffinity() {
 		if !a.builtin {
 			a.differs("affinity-mode", "Envoy hashes the cookie, so some sessions move when a pod is added. Use the engine builtin")
 		}
-		hash.Persistent = a.builtin && a.available("affinity-mode")
+		hash.Persistent = a.builtin
 	}
 	a.sessionCookie = cookie
 	a.balance("affinity", hash)

@@ -23,7 +23,7 @@ func (a *annotations) readBackendTLS() {
 	a.take("proxy-ssl-protocols", func(value string) bool { return slices.Contains(strings.Fields(value), "TLSv1.2") })
 	a.grpc = strings.HasPrefix(protocol, "GRPC")
 	serverName, verifies := a.text("proxy-ssl-name", ""), a.values[verifyName] == "on"
-	if protocol != "HTTPS" && protocol != "GRPCS" || !a.available("backend-protocol") {
+	if protocol != "HTTPS" && protocol != "GRPCS" {
 		a.taken[secretName], a.taken["proxy-ssl-verify-depth"] = true, true // they have no effect in ingress-nginx either
 		return
 	}

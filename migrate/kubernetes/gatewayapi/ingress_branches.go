@@ -163,7 +163,7 @@ func (c *cluster) branchRule(g *ingressGateway, h *ingressHost, l location, b br
 func (a *annotations) allowUpgrades(r *rule) {
 	forwards := r.action.GetService() != "" || len(r.action.GetBackends()) > 0
 	switch {
-	case !forwards, a.grpc, a.cluster.Upgrading:
+	case !forwards, a.grpc:
 	case a.builtin:
 		r.action.Upgrades = []string{"*"}
 	default: // Envoy needs names, and the region warns about each route with the wildcard
@@ -201,7 +201,7 @@ func (c *cluster) guard(g *ingressGateway, h *ingressHost, l location, r *rule, 
 	r.guards = append(r.guards, access)
 }
 
-// onlyPlan limits rules to the consumers of a Secret, because the proxies of release 0.4.0 ignore user_set.
+// onlyPlan limits rules to the consumers of a Secret, as user_set also does.
 func onlyPlan(rules []*pb.AccessRule, plan string) []*pb.AccessRule {
 	if len(rules) == 0 {
 		rules = []*pb.AccessRule{{}}

@@ -133,7 +133,7 @@ func (c *cluster) reserveCertificate(g *ingressGateway, in *ingress, k *ingressC
 		case older != nil:
 			in.note(IngressDiffers, "CertificateConflict", "The host %s is not served with %s, because an older Ingress has a certificate for it",
 				host, k.secret)
-		case strings.Contains(host, "*") || valid.Host("", host) != nil || c.Upgrading || !in.settings.builtin || len(g.reserved) == maxPerPort:
+		case strings.Contains(host, "*") || valid.Host("", host) != nil || !in.settings.builtin || len(g.reserved) == maxPerPort:
 			in.note(IngressDiffers, "CertificateConflict", "The host %s is not served with %s, because that would replace the certificate of "+
 				"an older Ingress in another namespace. Use a certificate that is not valid for its hosts", host, k.secret)
 		default:

@@ -39,7 +39,7 @@ func (a *annotations) readClientCertificates() {
 		}
 		return ok || value == ""
 	})
-	if mode == "off" || !a.available(clientSecret) {
+	if mode == "off" {
 		a.taken["auth-tls-verify-depth"] = true
 		return
 	}

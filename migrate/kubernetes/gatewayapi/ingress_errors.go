@@ -47,7 +47,7 @@ func (a *annotations) readErrorPages() {
 // readErrorBackend returns the first port of default-backend, or nil.
 func (a *annotations) readErrorBackend() *pb.PageSource {
 	c, to := a.cluster, Reference{Kind: "Service", Namespace: a.in.Namespace, Name: a.text(errorBackend, "")}
-	if to.Name == "" || !a.available(errorBackend) {
+	if to.Name == "" {
 		return nil
 	}
 	var number uint32

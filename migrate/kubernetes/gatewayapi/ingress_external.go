@@ -42,7 +42,7 @@ func (a *annotations) readExternal() {
 	} {
 		a.taken[name] = true
 	}
-	if a.text(authURL, "") == "" || !a.available(authURL) {
+	if a.text(authURL, "") == "" {
 		return
 	}
 	if a.text("auth-cache-key", "") != "" {

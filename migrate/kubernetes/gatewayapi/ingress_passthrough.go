@@ -10,7 +10,7 @@ import (
 const sslPassthrough = "ssl-passthrough"
 
 func (a *annotations) readPassthrough() {
-	if a.flag(sslPassthrough, false) && a.available(sslPassthrough) {
+	if a.flag(sslPassthrough, false) {
 		a.hostWide[sslPassthrough] = "true"
 		a.checkSidecars(sslPassthrough, false)
 	}

@@ -14,7 +14,7 @@ const maxUsers = 1000
 func (a *annotations) readBasic() {
 	const name = "auth-secret"
 	a.taken["auth-realm"] = true
-	if a.values["auth-type"] != "basic" || !a.available("auth-type") {
+	if a.values["auth-type"] != "basic" {
 		return
 	}
 	format := a.text("auth-secret-type", "auth-file")

@@ -66,10 +66,7 @@ func (a *annotations) readLimits() {
 	if len(rates.GetRates()) > 0 && a.accepts("limit-rps or limit-rpm", rates) {
 		a.limits = append(a.limits, rates)
 	}
-	open := &pb.ConnectionLimit{Max: a.number("limit-connections", 0), Key: byClient}
-	if !a.cluster.Upgrading {
-		open.Status = rates.GetStatus()
-	}
+	open := &pb.ConnectionLimit{Max: a.number("limit-connections", 0), Key: byClient, Status: rates.GetStatus()}
 	connections := &pb.Limit{Scope: pb.LimitScope_LIMIT_SCOPE_GLOBAL, Connections: open}
 	if open.GetMax() > 0 && a.accepts("limit-connections", connections) {
 		a.limits = append(a.limits, connections)
@@ -116,7 +113,7 @@ func (a *annotations) readBodies() {
 		return value == "off" || t.GetForwardBody() != 0
 	})
 	a.take("proxy-buffering", func(value string) bool {
-		if value == "on" && a.builtin && !a.cluster.Upgrading {
+		if value == "on" && a.builtin {
 			t.BufferResponses = new(true)
 		}
 		return value == "off" || t.GetBufferResponses()
@@ -134,7 +131,7 @@ func (a *annotations) readTimeouts() {
 	const usual, toConnect, longest = 60, "proxy-connect-timeout", 3600 // the kernel gives up much earlier
 	if n := a.number(toConnect, 0); n == 0 {
 		a.taken[toConnect] = false
-	} else if a.available(toConnect) {
+	} else {
 		a.connectTimeout = seconds(min(n, longest))
 	}
 	read, send := a.number("proxy-read-timeout", 0), a.number("proxy-send-timeout", 0)

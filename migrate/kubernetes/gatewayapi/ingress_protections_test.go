@@ -6,15 +6,10 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
-	"supercluster/registry/compat"
 )
 
 func secretWith(metadata, key, value string) string {
@@ -145,29 +140,6 @@ func TestIngress_ProtectionsOfSeveral(t *testing.T) {
 		want, absent := strings.CutPrefix(c.want, "!")
 		if got := describe(t, out); verdicts != c.verdicts || strings.Contains(got, want) == absent {
 			t.Errorf("%s: want %s and %s, got %s and\n%s", c.name, c.verdicts, c.want, verdicts, got)
-		}
-	}
-}
-
-// A document that the region rejects would hold up the whole class, or close an Ingress that worked before.
-func TestIngress_WhileUpgrading(t *testing.T) {
-	for annotations, want := range map[string]IngressVerdict{
-		"auth-type=basic auth-secret=users": IngressClosed, "auth-url=https://sso.test": IngressClosed, "ssl-passthrough=true": IngressClosed,
-		"backend-protocol=HTTPS proxy-ssl-secret=site": IngressClosed, "auth-tls-secret=trust": IngressClosed,
-		"default-backend=web custom-http-errors=404": IngressDiffers, "proxy-buffering=on": IngressDiffers,
-		"proxy-connect-timeout=9": IngressDiffers, "affinity=cookie affinity-mode=persistent": IngressDiffers,
-		"limit-connections=1": IngressDiffers,
-	} {
-		in := clusterOf(t, protectionObjects+annotated("a", withCertificate+below("/"), strings.Fields(annotations)...))
-		for _, in.Upgrading = range []bool{false, true} {
-			out := Translate(in)
-			needsLevel := slices.ContainsFunc(out.Gateways[0].Documents, func(d Document) bool {
-				m, _ := registry.ResourceRecord(d.Resource).(proto.Message)
-				return len(compat.Level8Fields(m)) > 0
-			})
-			if needsLevel == in.Upgrading || in.Upgrading && out.Ingresses[0].Verdict != want {
-				t.Errorf("%s, upgrading %t: got %v and\n%s", annotations, in.Upgrading, out.Ingresses[0], describe(t, out))
-			}
 		}
 	}
 }

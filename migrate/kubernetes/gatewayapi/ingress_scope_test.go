@@ -8,8 +8,6 @@ import (
 func TestIngress_Upgrades(t *testing.T) {
 	in := clusterOf(t, annotated("a", below("/")))
 	checkTranslation(t, in, "u", nil, `upgrades:"*"`)
-	in.Upgrading = true
-	checkTranslation(t, in, "u", answers{"/": "a /"}, "!upgrades")
 	envoy := data("ConfigMap", "own", "engine: envoy") +
 		manifest("IngressClass", "own", "controller: test, parameters: {kind: ConfigMap, namespace: default, name: own}") +
 		strings.Replace(annotated("a", below("/")), "ours", "own", 1)

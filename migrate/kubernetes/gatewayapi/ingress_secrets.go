@@ -23,15 +23,6 @@ func (a *annotations) reject(name, why string, args ...any) {
 		name, fmt.Sprintf(why, args...))
 }
 
-// available reports whether the region accepts the settings of feature level 8 that an annotation needs. Otherwise, the region would
-// reject the gateway of the whole class, or the routes of an Ingress that worked before.
-func (a *annotations) available(name string) bool {
-	if a.cluster.Upgrading {
-		a.reject(name, "it requires feature level 8, which the region reaches when its upgrade is finished")
-	}
-	return !a.cluster.Upgrading
-}
-
 // named returns the Secret or ConfigMap that an annotation names as [NAMESPACE/]NAME. Without it, the annotation is rejected.
 func (a *annotations) named(name, kind string) *object {
 	to := Reference{Kind: kind, Namespace: a.in.Namespace, Name: a.text(name, "")}

@@ -19,12 +19,11 @@ type Memory struct {
 
 // setting is everything that a route can depend on, apart from itself and its own lookups.
 type setting struct {
-	objects   map[Reference]map[string]any
-	lookups   map[Reference]map[string]any
-	policies  []Policy
-	rejected  map[Reference]string
-	chains    map[string]string
-	upgrading bool
+	objects  map[Reference]map[string]any
+	lookups  map[Reference]map[string]any
+	policies []Policy
+	rejected map[Reference]string
+	chains   map[string]string
 }
 
 // memo is what an HTTPRoute or a GRPCRoute added to a translation.
@@ -73,7 +72,6 @@ func sameSpec(a, b map[string]any) bool {
 
 func (s setting) equal(other setting) bool {
 	return maps.EqualFunc(s.objects, other.objects, sameSpec) && maps.EqualFunc(s.lookups, other.lookups, sameMap) && maps.Equal(s.rejected, other.rejected) &&
-		s.upgrading == other.upgrading &&
 		maps.Equal(s.chains, other.chains) && slices.EqualFunc(s.policies, other.policies, func(a, b Policy) bool {
 		same := proto.Equal(a.Message, b.Message)
 		a.Message, b.Message = nil, nil
@@ -109,7 +107,6 @@ func (c *cluster) review(kinds map[string][]*object) {
 	now := setting{
 		map[Reference]map[string]any{},
 		maps.Clone(c.fetched), slices.Clone(c.Policies), maps.Clone(c.Rejected), maps.Clone(c.chains),
-		c.Upgrading,
 	}
 	for _, kind := range []string{"GatewayClass", "Gateway", "ListenerSet", "ReferenceGrant", "BackendTLSPolicy"} {
 		for _, o := range kinds[kind] {

@@ -86,8 +86,6 @@ type Client struct {
 	started  time.Time
 	saved    resourceSet       // the copy of the last run, until the proxy is ready
 	failures map[string]string // the last logged error of each server
-	tooOld   map[string]bool   // the servers that do not know the role
-	giveUp   context.CancelCauseFunc
 }
 
 // New validates a source and returns its client.
@@ -107,7 +105,7 @@ func New(source Source, to Targets, log *slog.Logger) (*Client, error) {
 	}
 	c := &Client{
 		source: source, node: node, log: log, state: newState(to, log), reports: make(chan []*dto.MetricFamily, 1),
-		failures: map[string]string{}, tooOld: map[string]bool{},
+		failures: map[string]string{},
 	}
 	if source.DataDir != "" {
 		if c.saver, err = newSaver(source.DataDir, source.Bootstrap, log); err != nil {
@@ -128,12 +126,10 @@ func (c *Client) WithoutCertificate() []string { return c.state.unopened }
 // Connected reports whether the client has a stream on which a server has responded.
 func (c *Client) Connected() bool { return c.connected.Load() }
 
-// Run follows the servers until ctx ends, or until a starting proxy finds them all too old for its role. It may be called once.
-func (c *Client) Run(ctx context.Context) error {
+// Run follows the servers until ctx ends. It may be called once.
+func (c *Client) Run(ctx context.Context) {
 	var parts sync.WaitGroup
 	defer parts.Wait()
-	ctx, c.giveUp = context.WithCancelCause(ctx)
-	defer c.giveUp(nil)
 	parts.Go(func() { c.collectStats(ctx) })
 	if c.saver != nil {
 		c.saved = c.saver.load()
@@ -146,10 +142,6 @@ func (c *Client) Run(ctx context.Context) error {
 	} else {
 		c.rotate(ctx)
 	}
-	if err := context.Cause(ctx); fault.Is(err, fault.Unsupported) {
-		return err
-	}
-	return nil
 }
 
 // rotate tries the servers in turn. It also moves on after a stream that worked, because that is how a
@@ -197,9 +189,6 @@ func (c *Client) restoreSaved(ctx context.Context) {
 // logFailure logs why a stream ended, unless the previous one to that server ended for the same reason.
 func (c *Client) logFailure(server string, err error) {
 	reason := status.Convert(err).Message()
-	if rejectsRole(err) {
-		reason = c.noteTooOld(server)
-	}
 	c.state.progress.disconnect(server, reason)
 	if c.failures[server] != reason {
 		c.failures[server] = reason

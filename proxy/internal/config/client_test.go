@@ -20,8 +20,8 @@ import (
 	"supercluster/xds/resources"
 )
 
-// oldServer runs a server in memory that does not know the role, and returns the tokens that it receives.
-func oldServer(t *testing.T) (dial func(context.Context, string) (net.Conn, error), tokens chan string) {
+// rejectingServer runs a server in memory that rejects every stream, and returns the tokens that it receives.
+func rejectingServer(t *testing.T) (dial func(context.Context, string) (net.Conn, error), tokens chan string) {
 	l, tokens := bufconn.Listen(1<<16), make(chan string, 10)
 	s := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		tokens <- strings.Join(metadata.ValueFromIncomingContext(stream.Context(), "authorization"), "")
@@ -29,10 +29,7 @@ func oldServer(t *testing.T) (dial func(context.Context, string) (net.Conn, erro
 		if err := stream.RecvMsg(&first); err != nil {
 			return err
 		}
-		if first.GetNode().GetMetadata().GetFields()[resources.MetadataService] != nil {
-			return status.Error(codes.InvalidArgument, "node.metadata sc.service: requires the role sidecar or grpc")
-		}
-		return status.Errorf(codes.InvalidArgument, "%q is not a valid role", first.GetNode().GetMetadata().GetFields()[resources.MetadataRole].GetStringValue())
+		return status.Error(codes.InvalidArgument, "no such gateway")
 	}))
 	go func() { _ = s.Serve(l) }()
 	t.Cleanup(s.Stop)
@@ -42,7 +39,7 @@ func oldServer(t *testing.T) (dial func(context.Context, string) (net.Conn, erro
 func TestClient_RotatesExplainsAndProtectsTheToken(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	dial, tokens := oldServer(t)
+	dial, tokens := rejectingServer(t)
 	streams := 0
 	var log bytes.Buffer
 	c, err := New(Source{
@@ -57,13 +54,14 @@ func TestClient_RotatesExplainsAndProtectsTheToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Run(ctx); err != nil || len(tokens) != 2 {
-		t.Fatalf("%d of 4 streams had a token, want the 2 on loopback; %v", len(tokens), err)
+	c.Run(ctx)
+	if len(tokens) != 2 {
+		t.Fatalf("%d of 4 streams had a token, want the 2 on loopback", len(tokens))
 	}
 	if first, second := <-tokens, <-tokens; first == second || !strings.HasPrefix(first, "Bearer ") {
 		t.Errorf("tokens %q and %q", first, second)
 	}
-	if strings.Count(log.String(), "too old") != 1 || strings.Count(log.String(), "without TLS") != 1 {
+	if strings.Count(log.String(), "no such gateway") != 1 || strings.Count(log.String(), "without TLS") != 1 {
 		t.Errorf("log:\n%s", &log)
 	}
 }
@@ -86,24 +84,5 @@ func TestLeaderSearch(t *testing.T) {
 			t.Errorf("%s: requires a leader: %t", step.what, required)
 		}
 		s.streamEnded(step.admitted, step.end)
-	}
-}
-
-func TestClient_SidecarGivesUpOnOldServers(t *testing.T) {
-	for want, o := range map[string]resources.EnvoyBootstrapOptions{
-		"too old for a built-in sidecar":      {Role: "sidecar", Service: "web", Instance: "web-1"},
-		"too old for a built-in mesh-gateway": {Role: "mesh-gateway", Listen: "127.0.0.1:1"},
-	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		defer cancel()
-		dial, streams := oldServer(t)
-		o.ID, o.Servers = "old", []string{"127.0.0.1:1", "127.0.0.1:2"}
-		c, err := New(Source{Bootstrap: o, Dial: dial}, Targets{Routes: router.New(nil, nil)}, slog.New(slog.DiscardHandler))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := c.Run(ctx); err == nil || !strings.Contains(err.Error(), want) || len(streams) != 2 {
-			t.Errorf("after %d streams: %v, want %q", len(streams), err, want)
-		}
 	}
 }

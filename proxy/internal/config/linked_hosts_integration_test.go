@@ -113,7 +113,7 @@ func changeRoutes(t *testing.T, r *testxds.Registry, rnd *rand.Rand) {
 	}
 }
 
-// A proxy that follows the references between hosts treats every request like one that receives copies, as those of release 0.4.0 do.
+// A proxy that follows the references between hosts treats every request like one that receives copies.
 func TestLinkedHosts_BehaveLikeCopies(t *testing.T) {
 	const gateway = `gateway {name: "edge" proxies: "*" listeners {name: "web" port: 80} %s}`
 	linked := 0
@@ -141,7 +141,7 @@ func TestLinkedHosts_BehaveLikeCopies(t *testing.T) {
 			links.await(last)
 			for name, m := range links.hosts {
 				if copies.hosts[name].GetMetadata() != nil {
-					t.Fatalf("an older proxy would reject %v", copies.hosts[name])
+					t.Fatalf("a copy refers to another host: %v", copies.hosts[name])
 				}
 				if m.GetMetadata().GetFilterMetadata()[resources.BuiltinInherits].GetFields()["host"] != nil {
 					linked++

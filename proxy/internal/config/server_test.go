@@ -89,13 +89,12 @@ func runConfigClient(t *testing.T, source config.Source, servers ...string) *con
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var parts sync.WaitGroup
-	for _, run := range []func(context.Context) error{c.Run, c.Clusters.Run} {
-		parts.Go(func() {
-			if err := run(ctx); err != nil {
-				t.Error(err)
-			}
-		})
-	}
+	parts.Go(func() { c.Run(ctx) })
+	parts.Go(func() {
+		if err := c.Clusters.Run(ctx); err != nil {
+			t.Error(err)
+		}
+	})
 	c.stop = func() { cancel(); parts.Wait() }
 	t.Cleanup(c.stop)
 	select {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
-	"google.golang.org/grpc/metadata"
 
 	"supercluster/internal/base/fault"
 	"supercluster/xds/resources"
@@ -47,12 +46,10 @@ func (c *Client) follow(ctx context.Context, server string) error {
 	slow := time.AfterFunc(patience, func() { end(errSlow) })
 	defer slow.Stop()
 
-	call := ctx
-	if o := &c.source.Bootstrap; len(o.OtherRegions) > 0 {
-		call = metadata.AppendToOutgoingContext(ctx, resources.FailoverHeader, "region "+o.Region)
+	if len(c.source.Bootstrap.OtherRegions) > 0 {
 		parts.Go(func() { end(xdsconn.AwaitFailure(ctx, conn)) })
 	}
-	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(call)
+	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}

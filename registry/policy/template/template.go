@@ -41,7 +41,7 @@ const (
 	OriginalCookie = "original_cookie"
 )
 
-// The names of the variables that require feature level 8.
+// The names of the variables for client certificates, and for the escaped URI.
 const (
 	Certificate       = "client_certificate"
 	CertificateIssuer = "client_certificate_issuer"

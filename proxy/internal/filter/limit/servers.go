@@ -48,7 +48,7 @@ func (s *servers) tokens(ctx context.Context, asks []*pb.TokenAsk) ([]*pb.Counte
 			a.Returned, a.Admitted, a.Refused = 0, 0, 0
 		}
 		if err == nil && len(out.GetGrants()) != len(asks) {
-			return errors.New("the server is too old to lease tokens")
+			return errors.New("the server did not return a grant for each request for tokens")
 		}
 		return err
 	})
