@@ -84,7 +84,7 @@ func parseHeaders(text string) (metadata.MD, error) {
 func collectorTLS(env func(string) string) (credentials.TransportCredentials, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if path := env("CERTIFICATE"); path != "" {
-		pem, err := inputfile.Read(path)
+		pem, err := inputfile.ReadText(path)
 		if err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/textfile"
 )
 
 // An Option changes how a handle obtains its value.
@@ -167,7 +168,7 @@ func (d *decoder[T]) parse(e *pb.TargetEntry, value *T) error {
 }
 
 // trimJSON removes white space, and the byte order mark that some editors add.
-func trimJSON(text string) string { return strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) }
+func trimJSON(text string) string { return strings.TrimSpace(textfile.Decode(text)) }
 
 // unmarshal decodes JSON. With exactNumbers, a number in an interface value becomes a json.Number,
 // because a float64 would round large integers.

@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/textfile"
 	"supercluster/secrets/envelope"
 )
 
@@ -44,7 +45,7 @@ func webhookKey(field, secret string) ([]byte, error) {
 
 // WebhookKey decodes a signing secret, ignoring the white space that files and tools add.
 func WebhookKey(field, secret string) ([]byte, error) {
-	return webhookKey(field, strings.TrimSpace(strings.TrimPrefix(secret, "\ufeff")))
+	return webhookKey(field, strings.TrimSpace(textfile.Decode(secret)))
 }
 
 // normalWebhookSecrets validates the secrets, and removes the white space that files and tools add.

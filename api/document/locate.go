@@ -12,6 +12,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 )
 
 // Locate sets the line and column of an error about the value of a config entry. It leaves other
@@ -29,7 +30,7 @@ func Locate(e *pb.DocumentError, entry *pb.Config) {
 		return
 	}
 	// Only a value that has passed the limits of its format is checked against a schema.
-	pointer, value := cause.Details["pointer"]+"/"+cause.Details["property"], bytes.TrimPrefix(entry.GetValue(), []byte(syntax.Mark))
+	pointer, value := cause.Details["pointer"]+"/"+cause.Details["property"], textfile.Decode(entry.GetValue())
 	if entry.GetFormat() == pb.Format_FORMAT_TOML {
 		e.Line = uint32(lineInTOML(value, pointer))
 	} else if entry.GetFormat() == pb.Format_FORMAT_JSON || entry.GetFormat() == pb.Format_FORMAT_YAML {

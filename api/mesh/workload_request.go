@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/textfile"
 )
 
 // The sizes of RSA keys that Envoy and gRPC accept in a handshake.
@@ -23,7 +24,7 @@ func requestedKey(text string) (crypto.PublicKey, error) {
 	if strings.Contains(text, "PRIVATE KEY-----") {
 		return nil, fault.Field("csr", "contains a private key").WithHint("send only the request, and replace the key")
 	}
-	block, rest := pem.Decode([]byte(strings.TrimPrefix(text, "\ufeff")))
+	block, rest := pem.Decode([]byte(textfile.Decode(text)))
 	switch {
 	case block == nil || block.Type != "CERTIFICATE REQUEST" && block.Type != "NEW CERTIFICATE REQUEST":
 		return nil, fault.Field("csr", "is not a certificate signing request in PEM format").WithHint(hint)

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 	"supercluster/registry/access"
 )
 
@@ -84,7 +84,7 @@ func tenantOf(p *access.Principal) string {
 func parseContext(body []byte) (*structpb.Struct, error) {
 	const example = `send {"context": {"targetingKey": "user-1"}}`
 	var fields map[string]any
-	if body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte(syntax.Mark))); len(body) > 0 {
+	if body = bytes.TrimSpace(textfile.Decode(body)); len(body) > 0 {
 		if err := json.Unmarshal(body, &fields); err != nil {
 			return nil, fault.Field(fieldBody, "is not a valid JSON object: %v", err).WithHint("%s", example)
 		}

@@ -17,6 +17,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 )
 
 // jsonText is how messages are read and written over HTTP.
@@ -42,10 +43,7 @@ func (t jsonText) NewDecoder(r io.Reader) runtime.Decoder {
 }
 
 func (t jsonText) decode(data []byte, v any) error {
-	if syntax.IsUTF16(data) {
-		return decodeError{fault.New(fault.Invalid, "the request body is encoded as UTF-16").WithHint("send it as UTF-8")}
-	}
-	data = bytes.TrimPrefix(data, []byte(syntax.Mark))
+	data = textfile.Decode(data)
 	if m, ok := v.(proto.Message); ok && (messagejson.Decode(data, m) || t.UnmarshalOptions.Unmarshal(data, m) == nil) {
 		return nil // the gateway's decoder parses the text twice, so that it can ignore what follows the message
 	}

@@ -64,13 +64,10 @@ func TestHTTP_ByteOrderMarks(t *testing.T) {
 	for _, c := range config(`{}`) {
 		wide.WriteString(string(c) + "\x00")
 	}
-	for _, body := range []string{"\xff\xfe" + wide.String(), wide.String()} {
-		a := h.do(t, "PUT", "/api/v1/config/a", body)
-		a.wantError(t, 400, fault.Invalid, "")
-		if a.json["message"] != "the request body is encoded as UTF-16" {
-			t.Error(a.text)
-		}
+	if a := h.do(t, "PUT", "/api/v1/config/a", "\xff\xfe"+wide.String()); a.status != 200 {
+		t.Errorf("UTF-16 with its mark: %d %s", a.status, a.text)
 	}
+	h.do(t, "PUT", "/api/v1/config/a", wide.String()).wantError(t, 400, fault.Invalid, "")
 	// What follows the first value of a body, and an empty body, have always been taken.
 	for _, body := range []string{config(`{}`) + " x", "", "\ufeff"} {
 		if a := h.do(t, "PUT", "/api/v1/config/a", body); a.status != 200 {

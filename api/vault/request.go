@@ -18,7 +18,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -228,13 +228,11 @@ func (req *request) readBody(limit int) (params, error) {
 
 // parseBody decodes a JSON object. The messages of package json are not used, because they quote the input.
 func parseBody(data []byte) (p params, err error) {
-	if syntax.IsUTF16(data) {
-		return nil, fault.New(fault.Invalid, "failed to parse JSON input: the body is encoded as UTF-16").WithHint("send it as UTF-8")
-	}
+	data = textfile.Decode(data)
 	if !utf8.Valid(data) {
 		return nil, fault.New(fault.Invalid, "failed to parse JSON input: the body is not valid UTF-8").WithHint("encode binary values as base64")
 	}
-	if data = bytes.TrimPrefix(data, []byte(syntax.Mark)); len(bytes.TrimSpace(data)) == 0 {
+	if len(bytes.TrimSpace(data)) == 0 {
 		return nil, nil
 	}
 	var wrong *json.SyntaxError

@@ -1,7 +1,6 @@
 package oidc
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 	"supercluster/registry/policy"
 )
 
@@ -127,7 +126,7 @@ func askAnywhere(ctx context.Context, client *http.Client, url, credentials, for
 		return fault.Wrap(fault.Unavailable, err, "the issuer is unreachable")
 	}
 	defer func() { _ = res.Body.Close() }()
-	body := json.NewDecoder(withoutMark(io.LimitReader(res.Body, maxDocument)))
+	body := json.NewDecoder(textfile.NewReader(io.LimitReader(res.Body, maxDocument)))
 	var problem struct {
 		Code string `json:"error"`
 	}
@@ -143,13 +142,4 @@ func askAnywhere(ctx context.Context, client *http.Client, url, credentials, for
 		return fault.New(fault.Unavailable, "%.200q did not return valid JSON of at most %s", url, fault.Size(maxDocument))
 	}
 	return nil
-}
-
-// withoutMark skips a byte order mark, which a static file that was saved on Windows may have.
-func withoutMark(r io.Reader) io.Reader {
-	buffered := bufio.NewReader(r)
-	if start, _ := buffered.Peek(len(syntax.Mark)); string(start) == syntax.Mark {
-		_, _ = buffered.Discard(len(start))
-	}
-	return buffered
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 	"supercluster/internal/certs/pemtext"
 )
 
@@ -53,7 +53,7 @@ func signs(k *jose.JSONWebKey) bool {
 // that contains a private or symmetric key. Its errors name field and never quote the text.
 func ParseKeys(field, text string) (Keys, error) {
 	parse := parsePEM
-	if text = strings.TrimSpace(strings.TrimPrefix(text, syntax.Mark)); strings.HasPrefix(text, "{") {
+	if text = strings.TrimSpace(textfile.Decode(text)); strings.HasPrefix(text, "{") {
 		parse = parseJWKS
 	}
 	keys, err := parse(field, text)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 )
 
 // Service locates a key set that a proxy fetches from one of its clusters.
@@ -29,7 +29,7 @@ func (i *Providers) fetchService(ctx context.Context, from Service) (*Provider, 
 // is never nil.
 func ParseProxyKeys(text []byte) (keys Keys, skipped int, err error) {
 	var set keySet
-	if json.Unmarshal(bytes.TrimPrefix(text, []byte(syntax.Mark)), &set) != nil || set.Keys == nil {
+	if json.Unmarshal(textfile.Decode(text), &set) != nil || set.Keys == nil {
 		return Keys{}, 0, fault.New(fault.Unavailable, "the keys are not a JWKS document of at most %s", fault.Size(maxDocument))
 	}
 	for n, key := range set.Keys {

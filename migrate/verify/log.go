@@ -14,6 +14,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lazy"
+	"supercluster/internal/base/textfile"
 )
 
 // maxLine bounds the length of a log line. A longer one is unreadable.
@@ -34,17 +35,19 @@ var (
 // ReadLog adds the requests of an access log, which can be compressed with gzip. Each line can have
 // the common or combined format, HAProxy's HTTP format, Envoy's default format, or be a JSON object.
 func (p *Plan) ReadLog(name string, log io.Reader) error {
-	in := bufio.NewReaderSize(log, maxLine)
-	if magic, _ := in.Peek(2); string(magic) == "\x1f\x8b" {
-		unzipped, err := gzip.NewReader(in)
+	file := bufio.NewReader(log)
+	log = file
+	if magic, _ := file.Peek(2); string(magic) == "\x1f\x8b" {
+		unzipped, err := gzip.NewReader(file)
 		if err != nil {
 			return fault.Wrap(fault.Invalid, err, "cannot read %s", name)
 		}
-		in = bufio.NewReaderSize(unzipped, maxLine)
+		log = unzipped
 	}
+	in := bufio.NewReaderSize(textfile.NewReader(log), maxLine)
 	for number := 1; !p.Skipped.OverLimit; number++ {
 		data, err := in.ReadSlice('\n')
-		line, long := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")), false
+		line, long := strings.TrimSpace(string(data)), false
 		for errors.Is(err, bufio.ErrBufferFull) {
 			_, err = in.ReadSlice('\n')
 			long = true

@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/textfile"
 	"supercluster/internal/security/dialguard"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -198,7 +199,7 @@ func (a *access) fields(ctx context.Context, reference string) (all [][]byte, er
 		if !ok {
 			return nil, fault.New(fault.NotFound, "secret %q has no field %q", name, field)
 		}
-		data = bytes.TrimRight(bytes.TrimPrefix(data, []byte("\uFEFF")), "\r\n")
+		data = bytes.TrimRight(textfile.Decode(data), "\r\n")
 		if len(data) >= minRedacted && !slices.Contains(a.used, string(data)) {
 			a.used = append(a.used, string(data))
 		}

@@ -83,7 +83,7 @@ func (e *RefusedError) Error() string {
 type Environment struct {
 	// Dial connects through the address filter of health checks. A provider must not connect in any other way.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Secret returns the current value of a secret in the namespace of the discovery resource.
+	// Secret returns the current value of a secret in the namespace of the discovery resource, as UTF-8 without a final line end.
 	Secret func(ctx context.Context, name string) ([]byte, error)
 	// TLS returns the client configuration for the given settings, which can be nil.
 	TLS func(ctx context.Context, settings *pb.DiscoveryTLS) (*tls.Config, error)

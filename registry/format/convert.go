@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 	"supercluster/registry/valid"
 )
 
@@ -34,7 +35,7 @@ func ToJSON(format pb.Format, value []byte) (text string, err error) {
 	}()
 	var (
 		tree     node
-		document = bytes.TrimPrefix(value, []byte(syntax.Mark))
+		document = textfile.Decode(value)
 	)
 	switch OrText(format) {
 	case pb.Format_FORMAT_TEXT:

@@ -1,7 +1,6 @@
 package format
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 	"supercluster/registry/valid"
 )
 
@@ -53,11 +53,7 @@ func Digest(format pb.Format, value []byte) (string, error) {
 // DigestField is like Digest, but reports errors against the value and format fields of a message.
 // An empty message means the request itself.
 func DigestField(message string, format pb.Format, value []byte) (string, error) {
-	at, structured := invalidUTF8(value), OrText(format) != pb.Format_FORMAT_TEXT
-	if (at >= 0 || structured) && syntax.IsUTF16(value) && isUTF16Text(value) {
-		return "", fault.Field(valid.Nested(message, "value"), "is UTF-16").WithHint("save it as UTF-8")
-	}
-	if at >= 0 {
+	if at := invalidUTF8(value); at >= 0 {
 		line, column := position(value, at)
 		return "", fault.Field(valid.Nested(message, "value"), "is not valid UTF-8: line %d, column %d", line, column).
 			WithHint("values must be text: save the value as UTF-8, or encode binary data in base64")
@@ -94,26 +90,11 @@ func canonicalOf(parse func([]byte) (node, error), value []byte) (out []byte, er
 			out, err = nil, fmt.Errorf("the parser failed: %v", p)
 		}
 	}()
-	n, err := parse(bytes.TrimPrefix(value, []byte(syntax.Mark)))
+	n, err := parse(textfile.Decode(value))
 	if err != nil {
 		return nil, err
 	}
 	return n.append(make([]byte, 0, len(value)+16)), nil
-}
-
-// isUTF16Text distinguishes UTF-16 text from binary data that starts like it: text has whole code
-// units and no control characters other than white space.
-func isUTF16Text(b []byte) bool {
-	high := 1
-	if b[0] == 0 || b[0] == 0xfe && b[1] == 0xff {
-		high = 0
-	}
-	for i := 0; i+1 < len(b); i += 2 {
-		if low := b[i+1-high]; b[i+high] == 0 && low < ' ' && (low < '\t' || low > '\r') {
-			return false
-		}
-	}
-	return len(b)%2 == 0
 }
 
 func invalidUTF8(b []byte) int {

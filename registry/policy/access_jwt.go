@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 	"supercluster/registry/valid"
 )
 
@@ -58,7 +58,7 @@ func normalJWT(field string, j *pb.Jwt) error {
 	case j.GetKeys() != nil:
 		return normalKeyService(field+".keys", j.GetKeys())
 	case j.GetJwks() != "":
-		j.Jwks = strings.TrimPrefix(j.GetJwks(), syntax.Mark) // pasted from a file
+		j.Jwks = textfile.Decode(j.GetJwks()) // pasted from a file
 		return checkJWKS(field+".jwks", j.GetJwks())
 	case !IsHTTPS(j.GetIssuer()):
 		return fault.Field(field+".issuer", "must be an https URL for key discovery").WithHint("put the keys in jwks, or specify their location in keys")

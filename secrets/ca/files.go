@@ -11,6 +11,7 @@ import (
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/fileowner"
+	"supercluster/internal/base/textfile"
 )
 
 // The names of the files of an identity.
@@ -64,7 +65,7 @@ func readFile(what, path string, secret bool) ([]byte, error) {
 	if len(data) > maxFile {
 		return nil, fault.New(fault.Invalid, "%s %s exceeds %d bytes", what, path, maxFile)
 	}
-	return data, nil
+	return textfile.Decode(data), nil
 }
 
 // ownersAlone refuses a key that another user of the machine could have read.

@@ -17,10 +17,8 @@ func decodeKey(file []byte) (key []byte, flaw string) {
 	switch {
 	case err != nil && len(file) == keySize:
 		return nil, "it contains raw bytes; encode them with `base64 FILE`"
-	case err != nil && syntax.IsUTF16(file):
-		return nil, "it is UTF-16; save it as UTF-8"
 	case err != nil:
-		return nil, "it is not text"
+		return nil, "it is not text; save it as UTF-8"
 	}
 	words := strings.FieldsFunc(string(text), func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
 	joined := strings.NewReplacer("-", "+", "_", "/").Replace(strings.Join(words, ""))

@@ -28,7 +28,7 @@ func TestParse_SavedForms(t *testing.T) {
 			}
 		}
 		for flaw, form := range map[string]string{
-			"empty": "\r\n", "hexadecimal": hex.EncodeToString(raw), "raw bytes": "\x80" + string(raw[1:]), "UTF-16": wide(text),
+			"empty": "\r\n", "hexadecimal": hex.EncodeToString(raw), "raw bytes": "\x80" + string(raw[1:]), "not text": wide(text),
 			"U+0022": `"` + text + `"`, "U+0023": "# key\r" + text, "contains 30 bytes": text[:40], "truncated": text[:41],
 			"more than one": text + "\r" + text,
 		} {

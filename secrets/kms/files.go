@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 )
 
 // redirecting are the variables with which the Vault client would send requests elsewhere, change
@@ -48,8 +48,7 @@ func (t *Transit) readFiles() (token string, ca []byte, err error) {
 			return "", nil, err
 		}
 		if !x509.NewCertPool().AppendCertsFromPEM(ca) {
-			return "", nil, fault.New(fault.Invalid, "secrets.kms.ca %s contains no certificate in PEM format", t.cfg.CA).
-				WithHint("save the CA certificate of the KMS as UTF-8 without a byte order mark")
+			return "", nil, fault.New(fault.Invalid, "secrets.kms.ca %s contains no certificate in PEM format", t.cfg.CA)
 		}
 	}
 	path := t.cfg.TokenFile
@@ -60,8 +59,7 @@ func (t *Transit) readFiles() (token string, ca []byte, err error) {
 	if mode&0o007 != 0 {
 		return "", nil, fault.New(fault.Invalid, "secrets.kms.token-file %s has mode %04o, so every user of this machine can access it", path, mode).WithHint("chmod 600 %s", path)
 	}
-	text, err := syntax.Text(data)
-	if token = strings.TrimSpace(string(text)); err != nil || !tokenForm.MatchString(token) {
+	if token = strings.TrimSpace(string(data)); !tokenForm.MatchString(token) {
 		return "", nil, fault.New(fault.Invalid, "secrets.kms.token-file %s does not contain a token", path).WithHint("write only the token to it, as UTF-8 and without quotes")
 	}
 	return token, ca, nil
@@ -75,7 +73,7 @@ func readFile(setting, path string) (data []byte, mode os.FileMode, err error) {
 	}
 	if err == nil {
 		defer f.Close()
-		data, err = io.ReadAll(io.LimitReader(f, maxFileBytes))
+		data, err = io.ReadAll(textfile.NewReader(io.LimitReader(f, maxFileBytes)))
 	}
 	if err != nil {
 		return nil, 0, fault.Wrap(fault.Invalid, err, "cannot read %s %s", setting, path).WithHint("check that the file exists and that the server can read it")

@@ -14,6 +14,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/textfile"
 	"supercluster/internal/security/dialguard"
 	"supercluster/internal/security/signedhook"
 	"supercluster/registry"
@@ -102,7 +103,7 @@ func returnedFields(body []byte) (map[string]string, error) {
 	if len(body) > maxResponse {
 		return nil, failed("the response of the endpoint exceeds %s", fault.Size(maxResponse))
 	}
-	if body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff"))); len(body) == 0 {
+	if body = bytes.TrimSpace(textfile.Decode(body)); len(body) == 0 {
 		return nil, nil
 	}
 	invalid := failed("the response of the endpoint is not valid").WithHint(`respond with no body, or with {"fields": {"NAME": "TEXT"}}`)

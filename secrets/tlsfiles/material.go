@@ -74,7 +74,7 @@ func readAuthorities(directory string) (all []byte, _ error) {
 
 // readPEM reads a PEM file as editors save it.
 func readPEM(path string) ([]byte, error) {
-	data, err := inputfile.Read(path)
+	data, err := inputfile.ReadText(path)
 	if err != nil {
 		return nil, err
 	}

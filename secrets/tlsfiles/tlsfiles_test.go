@@ -77,6 +77,23 @@ func TestLoad_Refusals(t *testing.T) {
 	}
 }
 
+func TestLoad_UTF16(t *testing.T) {
+	files := newAuthority(t).valid("n1")
+	for _, path := range []string{files.Cert, files.Key, files.CA} {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wide := "\xff\xfe" + strings.Join(strings.Split(string(text), ""), "\x00") + "\x00"
+		if err := os.WriteFile(path, []byte(wide), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := Load(files, now); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestHandshake checks who can talk to whom, with real handshakes.
 func TestHandshake(t *testing.T) {
 	a, b := newAuthority(t), newAuthority(t)

@@ -3,13 +3,12 @@ package wire
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
 
-	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 )
 
 // Decode reads a request body into v. Field names can have any letter case and can be in snake case.
@@ -20,10 +19,7 @@ func Decode(data []byte, v any) error { return decode(data, v, true) }
 func DecodeLenient(data []byte, v any) error { return decode(data, v, false) }
 
 func decode(data []byte, v any, strict bool) error {
-	if syntax.IsUTF16(data) {
-		return errors.New("the body is encoded as UTF-16; send it as UTF-8")
-	}
-	data = bytes.TrimPrefix(data, []byte(syntax.Mark))
+	data = textfile.Decode(data)
 	if bytes.IndexByte(data, '_') >= 0 {
 		data = withoutSnakeCase(data, reflect.TypeOf(v))
 	}

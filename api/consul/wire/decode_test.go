@@ -55,7 +55,7 @@ func TestDecode_UnknownFieldsAndEmptyBodies(t *testing.T) {
 	if err := Decode(nil, &d); !errors.Is(err, io.EOF) {
 		t.Errorf("an empty body: %v", err)
 	}
-	if err := Decode([]byte("\xff\xfe{\x00}\x00"), &d); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+	if err := Decode([]byte("\xff\xfe{\x00}\x00"), &d); err != nil {
 		t.Errorf("UTF-16: %v", err)
 	}
 }

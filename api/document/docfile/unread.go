@@ -14,6 +14,7 @@ import (
 	"supercluster/api/document"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
+	"supercluster/internal/base/textfile"
 )
 
 // RequireAllRead fails if a directory among some paths has documents that Files omits, or a part that cannot be
@@ -144,7 +145,7 @@ func mentionsKind(path string) bool {
 	}
 	defer func() { _ = f.Close() }()
 	start, err := io.ReadAll(io.LimitReader(f, 16<<10))
-	return err == nil && bytes.Contains(start, []byte("kind"))
+	return err == nil && bytes.Contains(textfile.Decode(start), []byte("kind"))
 }
 
 // isCopy reports whether a file is a backup or a template of a file that exists too, such as a.yaml~, #a.yaml# or a.yaml.bak.

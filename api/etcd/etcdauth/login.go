@@ -10,12 +10,13 @@ import (
 	"supercluster/api/authn"
 	"supercluster/api/core"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/textfile"
 	"supercluster/registry"
 )
 
 // asToken removes what a file adds to a token that is used as a password.
 func asToken(password string) string {
-	return strings.TrimSpace(strings.TrimPrefix(password, "\ufeff"))
+	return strings.TrimSpace(textfile.Decode(password))
 }
 
 func (s service) Authenticate(ctx context.Context, req *etcdserverpb.AuthenticateRequest) (*etcdserverpb.AuthenticateResponse, error) {

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 )
 
 // maxExplanation bounds the text of a decoding error, which may quote a value.
@@ -213,7 +213,7 @@ func (c *Call) openBody() error {
 		if int64(len(text)) > c.limit {
 			return ErrTooLarge
 		}
-		c.body.R = bytes.NewReader(bytes.TrimPrefix(text, []byte(syntax.Mark)))
+		c.body.R = bytes.NewReader(textfile.Decode(text))
 	}
 	c.decoder = json.NewDecoder(&c.body)
 	return nil

@@ -8,6 +8,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 )
 
 // ReadFile reads a file of at most 16 MiB, or the standard input for -.
@@ -46,18 +47,22 @@ func (a *App) ClaimInput() error {
 	return nil
 }
 
-// ReadLines reads a text file, and returns it with \n line endings and without a byte order mark.
+// ReadText is like ReadFile, but converts the file to UTF-8 without a byte order mark.
 // Invalid UTF-8 is kept, because a password may contain it.
-func (a *App) ReadLines(file string) (string, error) {
+func (a *App) ReadText(file string) ([]byte, error) {
 	data, err := a.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	return textfile.Decode(data), nil
+}
+
+// ReadLines is like ReadText, but also converts the line endings to \n.
+func (a *App) ReadLines(file string) (string, error) {
+	data, err := a.ReadText(file)
 	if err != nil {
 		return "", err
 	}
-	if syntax.IsUTF16(data) {
-		if data, err = syntax.Text(data); err != nil {
-			return "", fault.Wrap(fault.Invalid, err, "cannot read %s", file)
-		}
-	}
-	text := "\n" + strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
-	return strings.ReplaceAll(text, "\n"+syntax.Mark, "\n")[1:], nil // also where files were concatenated
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
+	return strings.ReplaceAll(text, "\n"+syntax.Mark, "\n"), nil // where files were concatenated
 }

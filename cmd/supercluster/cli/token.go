@@ -14,6 +14,7 @@ import (
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/textfile"
 	"supercluster/node/config"
 	"supercluster/registry/rbac"
 )
@@ -108,7 +109,7 @@ func (a *App) findToken() (client.TokenSource, error) {
 
 // parseToken removes the white space around a token, and checks that it can be sent.
 func parseToken(origin, text string) (string, error) {
-	token := strings.TrimSpace(strings.TrimPrefix(text, syntax.Mark))
+	token := strings.TrimSpace(textfile.Decode(text))
 	if err := client.CheckToken(token); err != nil {
 		return "", fault.Field(origin, "%s", errtext.Of(err)).
 			WithHint("specify only the token, as `supercluster token create` prints it")

@@ -12,6 +12,7 @@ import (
 	"os"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/textfile"
 )
 
 // MaxBytes is the size of the largest file.
@@ -46,13 +47,22 @@ func Read(path string) ([]byte, error) {
 	return data, err
 }
 
-// KeyPair is like tls.LoadX509KeyPair, but reads the files with Read.
+// ReadText is like Read, but converts the file to UTF-8 without a byte-order mark.
+func ReadText(path string) ([]byte, error) {
+	data, err := Read(path)
+	if err != nil {
+		return nil, err
+	}
+	return textfile.Decode(data), nil
+}
+
+// KeyPair is like tls.LoadX509KeyPair, but reads the files with ReadText.
 func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := Read(certFile)
+	cert, err := ReadText(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := Read(keyFile)
+	key, err := ReadText(keyFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

@@ -37,11 +37,6 @@ func fail(line int, format string, args ...any) error {
 // Mark is the byte-order mark that Windows programs put before UTF-8.
 const Mark = "\ufeff"
 
-// IsUTF16 reports whether a text is UTF-16, with a byte-order mark or, when it begins with ASCII, without.
-func IsUTF16(b []byte) bool {
-	return bytes.HasPrefix(b, []byte{0xff, 0xfe}) || bytes.HasPrefix(b, []byte{0xfe, 0xff}) || len(b) >= 2 && (b[0] == 0) != (b[1] == 0)
-}
-
 // Text returns the contents of a file as UTF-8 without a byte-order mark. It fails if they are not text.
 func Text(file []byte) ([]byte, error) {
 	text := textfile.Decode(file)

@@ -29,10 +29,7 @@ var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 // read correctly is returned unchanged, and so is text without a block. Blocks that are commented
 // out with # are ignored. An error completes a sentence whose subject is the file or field.
 func Repair(text string) (string, error) {
-	switch {
-	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"), strings.Contains(text, "-\x00-\x00-\x00"):
-		return "", errors.New("is encoded as UTF-16; save it as UTF-8")
-	case strings.HasPrefix(text, "\x30\x82"), strings.HasPrefix(text, "\x30\x81"):
+	if strings.HasPrefix(text, "\x30\x82") || strings.HasPrefix(text, "\x30\x81") {
 		return "", errors.New("is binary (DER or PKCS #12); convert it to PEM with openssl")
 	}
 	var repaired strings.Builder

@@ -67,7 +67,6 @@ func TestRepair_NamesTheFlaw(t *testing.T) {
 		strings.ReplaceAll(one, "\n", `\n`):    `contains \n instead of line breaks`,
 		"chain: " + one:                        "other text before the BEGIN marker",
 		"-----BEGIN CERT\nAAAA":                "incomplete BEGIN line",
-		"\xff\xfe-\x00":                        "UTF-16",
 		"\x30\x82\x03\x01":                     "DER",
 	} {
 		if _, err := Repair(text); err == nil || !strings.Contains(err.Error(), want) {

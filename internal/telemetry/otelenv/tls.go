@@ -7,7 +7,6 @@ import (
 	"io/fs"
 
 	"supercluster/internal/base/inputfile"
-	"supercluster/internal/base/textfile"
 )
 
 // tls returns the TLS configuration from the files that can be used, and whether all of them can.
@@ -65,9 +64,9 @@ func loadPair(certPath, keyPath string) (*tls.Certificate, error) {
 
 // readPEM omits the path from its error, because the variable may hold a key instead of a path.
 func readPEM(path string) ([]byte, error) {
-	text, err := inputfile.Read(path)
+	text, err := inputfile.ReadText(path)
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, errors.New("cannot read the file: " + failed.Err.Error())
 	}
-	return textfile.Decode(text), err
+	return text, err
 }

@@ -50,7 +50,7 @@ func newRegion(s *settings) *region {
 // connect creates the client, or replaces it if the CA file has changed.
 func (r *region) connect() error {
 	s, old := r.settings, r.current.Load()
-	ca, err := inputfile.Read(s.files.CA)
+	ca, err := inputfile.ReadText(s.files.CA)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "cannot read the CA of the servers")
 	}

@@ -49,7 +49,7 @@ const (
 // probeServer uses /readyz, which servers of all versions answer without credentials.
 func (s *settings) probeServer(ctx context.Context, pod string) health {
 	roots := x509.NewCertPool()
-	if pem, err := inputfile.Read(s.config.TLS.ClientCA); err != nil || !roots.AppendCertsFromPEM(pem) {
+	if pem, err := inputfile.ReadText(s.config.TLS.ClientCA); err != nil || !roots.AppendCertsFromPEM(pem) {
 		return unready
 	}
 	host := s.host(pod)

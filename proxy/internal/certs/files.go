@@ -10,6 +10,8 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+
+	"supercluster/internal/base/textfile"
 )
 
 const (
@@ -92,5 +94,5 @@ func read(source *corev3.DataSource) ([]byte, error) {
 	if !info.Mode().IsRegular() || info.Size() > maxFileSize {
 		return nil, fmt.Errorf("%s must be a regular file of at most %d MiB", path, maxFileSize>>20)
 	}
-	return io.ReadAll(io.LimitReader(f, maxFileSize))
+	return io.ReadAll(textfile.NewReader(io.LimitReader(f, maxFileSize)))
 }

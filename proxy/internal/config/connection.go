@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"supercluster/internal/base/inputfile"
-	"supercluster/internal/base/textfile"
 	"supercluster/xds/xdsconn"
 )
 
@@ -21,7 +20,7 @@ func (s *Source) token() (string, error) {
 	case t.Value != "":
 		return t.Value, nil
 	default:
-		text, err := inputfile.Read(t.File)
-		return strings.TrimSpace(string(textfile.Decode(text))), err
+		text, err := inputfile.ReadText(t.File)
+		return strings.TrimSpace(string(text)), err
 	}
 }

@@ -89,8 +89,8 @@ func (m *member) authenticate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	password := strings.TrimRight(strings.TrimPrefix(string(secret), "\ufeff"), "\r\n")
-	res, err := etcdserverpb.NewAuthClient(m.conn).Authenticate(ctx, &etcdserverpb.AuthenticateRequest{Name: m.spec.GetUsername(), Password: password})
+	request := &etcdserverpb.AuthenticateRequest{Name: m.spec.GetUsername(), Password: string(secret)}
+	res, err := etcdserverpb.NewAuthClient(m.conn).Authenticate(ctx, request)
 	if err != nil && !is(err, rpctypes.ErrAuthNotEnabled) {
 		return m.explain(err)
 	}

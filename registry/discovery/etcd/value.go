@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/textfile"
 	"supercluster/registry/discovery"
 )
 
@@ -51,7 +52,7 @@ func parseValue(value []byte) (*discovery.Endpoint, error) {
 		return nil, errTooLarge
 	}
 	var r registration
-	switch value = bytes.TrimSpace(bytes.TrimPrefix(value, []byte("\ufeff"))); {
+	switch value = bytes.TrimSpace(textfile.Decode(value)); {
 	case bytes.HasPrefix(value, []byte("{")):
 		if err := json.Unmarshal(value, &r); err != nil {
 			if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {

@@ -161,7 +161,7 @@ func (c *Client) token(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	token := strings.TrimSpace(strings.TrimPrefix(string(value), "\ufeff"))
+	token := strings.TrimSpace(string(value))
 	if token == "" || !httpguts.ValidHeaderFieldValue(token) {
 		return "", fault.New(fault.Invalid, "the token for %s must be one line of text", c.name())
 	}

@@ -29,7 +29,7 @@ func (t *tlsFlags) add(f *pflag.FlagSet, prefix, of string) {
 func (t *tlsFlags) message(a *cli.App) (*pb.BackendTLS, error) {
 	m := proto.CloneOf(&t.tls)
 	if t.ca != "" && t.ca != policy.SystemCA {
-		pem, err := a.ReadFile(t.ca)
+		pem, err := a.ReadText(t.ca)
 		if err != nil {
 			return nil, err
 		}

@@ -137,7 +137,7 @@ func (v *verifyFlags) configureTLS(a *cli.App, cmd *cobra.Command) error {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: v.serverName, InsecureSkipVerify: v.skipVerify} //nolint:gosec // on request
 	if v.ca != "" {
-		data, err := a.ReadFile(v.ca)
+		data, err := a.ReadText(v.ca)
 		if err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/inputfile"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/certs/pemtext"
 )
@@ -104,7 +105,7 @@ func checkClientCertificate(cmd *cobra.Command) error {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
 		return mayBeIntermediate("is not a regular file")
 	}
-	data, err := os.ReadFile(path)
+	data, err := inputfile.ReadText(path)
 	if err != nil {
 		return mayBeIntermediate("cannot be read")
 	}
@@ -131,7 +132,7 @@ func readPEMFlag(a *cli.App, cmd *cobra.Command, flag string) (string, error) {
 		return "", nil
 	}
 	path := cmd.Flag(flag).Value.String()
-	data, err := a.ReadFile(path)
+	data, err := a.ReadText(path)
 	if err != nil {
 		return "", err
 	}

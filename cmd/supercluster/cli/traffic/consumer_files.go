@@ -13,8 +13,8 @@ import (
 // readSecret reads a file with one line.
 func readSecret(a *cli.App, file string) (string, error) {
 	text, err := a.ReadLines(file)
-	if text = strings.TrimRight(text, "\n"); err == nil && (text == "" || strings.Contains(text, "\n")) {
-		return "", fault.Field("--file", "must contain exactly one line").WithHint("put only the secret in the file")
+	if text = strings.TrimRight(text, "\n"); err == nil && (text == "" || strings.ContainsAny(text, "\n\x00")) {
+		return "", fault.Field("--file", "must contain exactly one line of text").WithHint("put only the secret in the file")
 	}
 	return text, err
 }

@@ -61,7 +61,7 @@ func (a *acmeFlags) read(cmd *cobra.Command, app *cli.App) error {
 	if a.caFile == "" {
 		return nil
 	}
-	ca, err := app.ReadFile(a.caFile)
+	ca, err := app.ReadText(a.caFile)
 	a.site.CA = string(ca)
 	if err == nil && len(ca) == 0 {
 		return fault.Field("--acme-ca", "%s is empty", a.caFile)

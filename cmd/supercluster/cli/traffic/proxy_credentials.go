@@ -92,7 +92,7 @@ func (r *proxyRun) secretsOfEnvoy(token client.TokenSource) (all []*followedSecr
 }
 
 func readCASecret(path string) ([]byte, error) {
-	ca, err := inputfile.Read(path)
+	ca, err := inputfile.ReadText(path)
 	if err == nil && !x509.NewCertPool().AppendCertsFromPEM(ca) {
 		err = errors.New("it has no certificate")
 	}
@@ -104,8 +104,8 @@ func readCASecret(path string) ([]byte, error) {
 
 // readCertificateSecret fails during a renewal that has replaced only one of the files.
 func readCertificateSecret(certPath, keyPath string) ([]byte, error) {
-	chain, chainErr := inputfile.Read(certPath)
-	key, keyErr := inputfile.Read(keyPath)
+	chain, chainErr := inputfile.ReadText(certPath)
+	key, keyErr := inputfile.ReadText(keyPath)
 	err := cmp.Or(chainErr, keyErr)
 	if err == nil {
 		_, err = tls.X509KeyPair(chain, key)
