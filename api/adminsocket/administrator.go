@@ -116,8 +116,7 @@ func (s *Server) revokeOthers(ctx context.Context, resp *Response) error {
 	}
 }
 
-// change commits a transaction as an operator. It retries while the region elects a leader or is
-// about to raise its feature level, as it is right after its first start.
+// change commits a transaction as an operator. It retries while the region elects a leader.
 func (s *Server) change(ctx context.Context, build func(*registry.View, *record.Txn) error) (revision uint64, err error) {
 	for {
 		caller := &core.Caller{Principal: access.Principal{Name: Actor, Role: access.RoleOperator}, Began: time.Now()}

@@ -118,7 +118,7 @@ func dialError(dataDir string, err error) error {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		return fault.New(fault.Unavailable, "no server is listening on %s", path).
 			WithHint("run the command on a node that is ready, which requires a majority of its region; " +
-				"check the data directory, and that the server is newer than version 0.2.0")
+				"check the data directory")
 	default:
 		return fault.Wrap(fault.Unavailable, err, "cannot connect to %s", path)
 	}

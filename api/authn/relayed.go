@@ -5,13 +5,11 @@ import (
 	"supercluster/registry/access"
 )
 
-// Relay describes a caller to another node of the region. A node up to 0.2.0 reads only the name and
-// the role, so to that node a caller with a scope or with bindings is anonymous.
+// Relay describes a caller to another node of the region.
 func Relay(who *access.Principal) *pb.ForwardedCall {
 	m := &pb.ForwardedCall{Principal: who.Name, Role: who.Role.String(), Identity: who.Identity, Accessor: who.Credential.Accessor}
 	if who.Tenant != "" || who.Namespace != "" {
 		m.Scope = &pb.ForwardedScope{Role: m.GetRole(), Tenant: who.Tenant, Namespace: who.Namespace}
-		m.Role = access.RoleAnonymous.String()
 	}
 	return m
 }

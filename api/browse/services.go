@@ -55,9 +55,8 @@ func listIn(in registry.NamespaceKey) access.Request {
 	return core.On(access.VerbList, access.KindService, in.Tenant, in.Namespace, "")
 }
 
-// Identity returns everything that distinguishes this list from others, for page tokens. Without the
-// filters that release 0.2.0 lacks, it is the same as there, so that a list can continue on a node of
-// either release.
+// Identity returns everything that distinguishes this list from others, for page tokens. It must stay the same
+// across releases, so that a list can continue on another node during an upgrade.
 func (f *ServiceFilter) Identity() []string {
 	all := []string{"services", f.In.Tenant, f.In.Namespace, f.req.GetTag()}
 	if f.contains == "" && len(f.names) == 0 && len(f.req.GetHealth()) == 0 && !f.req.GetAllNamespaces() {

@@ -54,8 +54,6 @@ type Config struct {
 	Reach func() *plan.Reach
 	// ReachChanged returns a channel that is closed when Reach changes. It can be nil.
 	ReachChanged func() <-chan struct{}
-	// Level returns the feature level of the region. It can be nil.
-	Level func() uint32
 	// Metrics serves the metrics of the node. It may be nil.
 	Metrics http.Handler
 	// DeadNodeTimeout is how long the node of a dead agent stays in the catalog. 0 keeps it.
@@ -81,7 +79,7 @@ func New(cfg Config) (*API, error) {
 	a := &API{logins: cfg.Logins}
 	cat, err := catalog.New(catalog.Config{
 		Core: cfg.Core, Views: cfg.Views, Follower: cfg.Follower, Servers: cfg.Servers, Node: cfg.Node, Meter: cfg.Meter, InRegion: a.InRegion,
-		Reach: cfg.Reach, ReachChanged: cfg.ReachChanged, Level: cfg.Level,
+		Reach: cfg.Reach, ReachChanged: cfg.ReachChanged,
 	})
 	if err != nil {
 		return nil, err

@@ -137,7 +137,7 @@ func TestNodeRemoval_RetryKeepsNewInstances(t *testing.T) {
 	}
 }
 
-// Release 0.3.0 began a drain without asking whether the caller may delete the instances.
+// A stored drain can lack the permission to delete the instances.
 func TestNodeRemoval_OlderDrainKeepsInstances(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)

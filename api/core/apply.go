@@ -9,6 +9,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/upgrade/floor"
 )
 
 // Items writes items in one transaction. It returns the indexes of the policies that are left to a
@@ -50,7 +51,7 @@ func (w *Writes) Items(ctx context.Context, c *Caller, items []registry.Item, at
 // Supported returns the error that the region would give an operation for its feature level.
 func (w *Writes) Supported(op record.Op) error {
 	need := op.Level()
-	if need <= max(record.BaseLevel, w.reached.Load()) {
+	if need <= max(floor.Level, w.reached.Load()) {
 		return nil
 	}
 	s := w.cfg.Region.Status()

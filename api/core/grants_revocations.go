@@ -25,7 +25,7 @@ const (
 func (g *Grants) peersRemember(v *registry.View) bool {
 	for region := range v.Regions() {
 		if !region.IsLocal() {
-			return g.writes.cfg.Region.Status().FeatureLevel >= record.LevelSurvival
+			return true
 		}
 	}
 	return false

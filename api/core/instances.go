@@ -98,7 +98,7 @@ func (i *Instances) deregister(ctx context.Context, c *Caller, key registry.Inst
 		if err := node.authorize(node.hosted(v)); err != nil {
 			return record.Op{}, err
 		}
-		if handover && i.cfg.Region.Status().FeatureLevel >= record.LevelRecovery {
+		if handover {
 			return registry.HandoverOp(v, key, until, w)
 		}
 		return registry.DrainOp(v, key, until, w)

@@ -94,9 +94,8 @@ func (p *placed) unforeseen(request any) (all []access.Request, crossesTenants b
 
 // claim describes the caller of an authorized request to the home.
 //
-// A home up to 0.2.0 reads only a role, and applies it to the whole region. A caller with bindings or
-// a scope therefore claims the narrowest role that serves the request, and only if the request cannot
-// do anything there that the caller may not do here. Newer homes also receive a scope.
+// A caller with bindings or a scope claims the narrowest role that serves the request. The scope keeps the
+// request from doing anything in the home that the caller may not do here.
 func (p *placed) claim(who *access.Principal, request any) *federation.ForwardedCall {
 	call := &federation.ForwardedCall{Principal: who.Name, Role: who.Role.String(), Groups: rbac.Groups(who.Identity)}
 	if who.Identity == nil && who.Tenant == "" {
@@ -116,9 +115,6 @@ func (p *placed) claim(who *access.Principal, request any) *federation.Forwarded
 	call.Scope = &pb.ForwardedScope{Role: call.Role, Token: who.Identity.GetShared()}
 	if in := registry.NamespaceOf(*p.tenant, *p.namespace); !allowedIn(in.Tenant) {
 		call.Scope.Namespace = in.Namespace
-	}
-	if crossesTenants || call.Scope.GetNamespace() != "" || p.isCheck() {
-		call.Role = access.RoleAnonymous.String()
 	}
 	return call
 }

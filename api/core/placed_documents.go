@@ -76,8 +76,7 @@ func (f *Forwards) homeOfItems(items []registry.Item) (federation.Home, error) {
 	return home, nil
 }
 
-// CheckAtHome has another region validate items of one tenant whose home it is. It returns no
-// results and no error if that region is too old for the call.
+// CheckAtHome has another region validate items of one tenant whose home it is.
 func (f *Forwards) CheckAtHome(ctx context.Context, c Call, home federation.Home, items []registry.Item, atOnce bool) ([]*pb.DocumentCheck, error) {
 	req := &pb.CheckResourcesRequest{AtOnce: atOnce}
 	for _, x := range items {
@@ -95,9 +94,6 @@ func (f *Forwards) CheckAtHome(ctx context.Context, c Call, home federation.Home
 		return nil, notHome(p, home, "send the write to that region, or allow forwarding")
 	}
 	resp, err := f.hand(ctx, &c, p, home, pb.ResourceService_CheckResources_FullMethodName, req)
-	if fault.Is(err, fault.Unsupported) {
-		return nil, nil
-	}
 	if err != nil {
 		return nil, err
 	}

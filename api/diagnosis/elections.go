@@ -28,7 +28,7 @@ func (s *Survey) elections(c *Check) {
 			continue // other checks report the node
 		}
 		timeout, ok := n.duration(electionTimeout)
-		timeout, reported = max(timeout, election.Default), reported || ok // earlier releases have only the default
+		timeout, reported = max(timeout, election.Default), reported || ok
 		trip, _ := n.duration(roundTrip)
 		shortest, longest, slowest = min(shortest, timeout), max(longest, timeout), max(slowest, trip)
 		elections = max(elections, n.total(recentElections))

@@ -31,16 +31,6 @@ func (s *Survey) federationProblems(c *Check, advice string) {
 	if f.GetFence() > pb.Fence_FENCE_NONE && !listed["clone-fence"] && !listed["recovery-blocked"] {
 		c.Add(Failed, advice, "the region is fenced and exports nothing: %s", f.GetFenceReason())
 	}
-	if len(listed) > 0 {
-		return
-	}
-	// Servers up to release 0.3.0 list no problems.
-	for _, d := range f.GetDisagreements() {
-		c.Add(Warning, advice, "%s disagrees about %s: %s", d.GetRegion(), d.GetAbout(), d.GetProblem())
-	}
-	if f.GetQuarantined() > 0 {
-		c.Add(Warning, advice, "imported records in quarantine: %d", f.GetQuarantined())
-	}
 }
 
 func addProblem(c *Check, p *pb.FederationProblem, advice string) {

@@ -161,7 +161,7 @@ func (s *Survey) reachability(c *Check) {
 
 func (s *Survey) backups(c *Check) {
 	const status = "see `supercluster backup status` and docs/operations/backup.md"
-	if s.SchedulesErr != nil && !fault.Is(s.SchedulesErr, fault.Unsupported) { // Unsupported: a version without schedules
+	if s.SchedulesErr != nil {
 		c.Add(Skipped, status, "%v", s.SchedulesErr)
 	}
 	for _, b := range s.Schedules.GetSchedules() {

@@ -20,7 +20,7 @@ func (s *Survey) secrets(c *Check) {
 			s.skip(c, n)
 			continue
 		} else if status == nil {
-			c.Add(Skipped, "run doctor again when the node runs this version and is reachable", "%s did not report this value", n.Name())
+			c.Add(Skipped, "run doctor again when the node is reachable", "%s did not report this value", n.Name())
 			continue
 		}
 		for _, problem := range status.GetProblems() {
@@ -41,7 +41,7 @@ func (s *Survey) secrets(c *Check) {
 				"on %s, %s", n.Name(), problem)
 		}
 		if !status.GetAllRead() && !status.GetSealed() {
-			c.Add(Skipped, "upgrade the node if it runs an earlier version, or run `supercluster doctor` with a longer --timeout",
+			c.Add(Skipped, "run `supercluster doctor` with a longer --timeout",
 				"%s has not read all stored secrets", n.Name())
 		}
 		if failing := n.total(rotationFailing); failing > 0 {

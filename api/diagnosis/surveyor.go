@@ -132,9 +132,6 @@ func (v *Surveyor) surveyNode(ctx context.Context, n *Node) {
 		return answer, proto.Unmarshal(data, answer)
 	})
 	n.Received = time.Now()
-	if fault.Is(err, fault.Unsupported) {
-		err = fault.New(fault.Unsupported, "it runs an earlier version")
-	}
 	if n.Err = err; err == nil {
 		n.Status, n.Metrics, n.Date = answer.GetStatus(), answer.GetMetrics(), answer.GetTime().AsTime()
 	}

@@ -97,8 +97,7 @@ func TestSurveyor_SkipsWhatItCannotCheck(t *testing.T) {
 			func(r *fakeRegion) { r.n3 = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() } },
 			silent, "no response within 2s",
 		},
-		"earlier version": {failing(fault.New(fault.Unsupported, "no such method")), silent, "it runs an earlier version"},
-		"internal cause":  {failing(fault.Wrap(fault.Internal, errors.New("/private/path"), "cannot read")), silent, "cannot read"},
+		"internal cause": {failing(fault.Wrap(fault.Internal, errors.New("/private/path"), "cannot read")), silent, "cannot read"},
 		"no leader": {
 			func(r *fakeRegion) {
 				r.Status.Leader, r.Schedules, r.SchedulesErr = "", nil, fault.New(fault.Unavailable, "no leader")

@@ -158,7 +158,7 @@ func (d Document) Resource(kind record.Kind, name string, scope Scope) (*pb.Reso
 	if err := d.Message(m); err != nil {
 		return nil, nil, err
 	}
-	if err := registry.RejectShortRoute(m); err != nil { // an older server would ignore the fields
+	if err := registry.RejectShortRoute(m); err != nil {
 		return nil, nil, d.fail(d.node, "%s", WithoutKind(kind.Name(), err.Error()))
 	}
 	fields := m.ProtoReflect().Descriptor().Fields()

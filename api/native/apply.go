@@ -146,13 +146,13 @@ func (c *documentCheck) askHomes(ctx context.Context) error {
 			return err
 		}
 		for n, i := range g.indexes {
-			c.homes[i] = registry.ItemHome{Region: cmp.Or(g.home.Name, "unknown"), OneByOne: err == nil && results == nil}
+			c.homes[i] = registry.ItemHome{Region: cmp.Or(g.home.Name, "unknown")}
 			switch {
 			case fault.Is(err, fault.Denied):
 				c.denied[i] = err
 			case err != nil:
 				c.results[i] = &pb.DocumentCheck{Error: documentError(err)}
-			case results != nil:
+			default:
 				c.results[i] = results[n]
 			}
 			if shadowed := c.api.core.Forwards.CheckVisible(c.items[i].Ref, g.home); shadowed != nil && err == nil {

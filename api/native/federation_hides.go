@@ -75,7 +75,7 @@ func (api *API) hidesNothing(ctx context.Context, tenant, namespace uint32, p *p
 		}
 		all = append(all, fmt.Sprintf("%s of region %q would no longer be visible %s", countsOf(h.Records), h.Region, where))
 		if counts := countsOf(h.Protective); counts != "" {
-			all = append(all, fmt.Sprintf("of these, %s would stay in force without updates, from feature level %d", counts, record.LevelRecovery))
+			all = append(all, fmt.Sprintf("of these, %s would stay in force without updates", counts))
 		}
 	}
 	what := fmt.Sprintf("namespace %q", p.GetNamespace())
@@ -192,12 +192,9 @@ func (p *preview) add(h federation.Hidden) {
 	} else if h.Own {
 		where, region = "in other regions", ""
 	}
-	retains := h.Own || p.api.cfg.Region.Status().FeatureLevel >= record.LevelRecovery
 	hidden := map[record.Kind]int{}
 	for _, kind := range record.PlacedKinds() {
-		if hidden[kind] = h.Records[kind]; retains {
-			hidden[kind] -= h.Protective[kind]
-		}
+		hidden[kind] = h.Records[kind] - h.Protective[kind]
 		if n := h.Records[kind]; n > 0 {
 			p.Affected = append(p.Affected, &pb.AffectedRecords{
 				Home: h.Region, Region: region, Kind: kind.Name(), Hidden: uint64(hidden[kind]), Retained: uint64(n - hidden[kind]),
@@ -212,16 +209,10 @@ func (p *preview) add(h federation.Hidden) {
 		return
 	}
 	text := fmt.Sprintf("retained %s, in force but without updates: %s of region %q", where, counts, h.Region)
-	switch {
-	case h.Own:
-		text += fmt.Sprintf("; a region below feature level %d stops enforcing them instead", record.LevelRecovery)
+	if h.Own {
 		p.risks = append(p.risks, text)
-	case retains:
+	} else {
 		text += "; `supercluster federation retained` lists them"
-	default:
-		text = fmt.Sprintf("no longer enforced here, so rejected requests can be allowed: %s of region %q; "+
-			"they are retained only from feature level %d", counts, h.Region, record.LevelRecovery)
-		p.risks = append(p.risks, text)
 	}
 	p.Warnings = append(p.Warnings, text)
 }

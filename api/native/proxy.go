@@ -13,7 +13,6 @@ import (
 	"supercluster/api/proxylist"
 	"supercluster/internal/base/fault"
 	"supercluster/region/noderpc"
-	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/xds/resources"
 )
@@ -78,8 +77,8 @@ func (p proxyService) MakeBootstrap(ctx context.Context, _ *pb.MakeBootstrapRequ
 	if len(resp.Servers) == 0 {
 		return nil, fault.New(fault.Unavailable, "no node of the region has advertised its address yet").WithRetryAfter(time.Second)
 	}
-	resp.Transparent = p.api.cfg.Region.Status().FeatureLevel >= record.LevelRecovery
-	if v := p.api.cfg.Views.View(); v != nil && p.api.cfg.Region.Status().FeatureLevel >= record.LevelRecovery { // older servers assume 5 s
+	resp.Transparent = true
+	if v := p.api.cfg.Views.View(); v != nil {
 		resp.SidecarStatsInterval = durationpb.New(resources.SidecarStatsInterval(v.AllServices()))
 	}
 	if problem := p.api.cfg.MeshProblem; problem != nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // outdatedQuestion asks another node only for the Envoys that are older than the newest supported
-// version. Nodes that do not know it answer with all proxies, which then have no version.
+// version.
 const outdatedQuestion = "outdated"
 
 // outdatedProxies returns the namespaces and versions of this node's older Envoys, and those with built-in proxies.

@@ -223,11 +223,6 @@ func (api *API) checkLinkAccess(ctx context.Context, req *pb.LinkTenantRequest) 
 	if err := api.core.Reads.CatchUp(ctx); err != nil {
 		return err
 	}
-	// A leader on an earlier release would write the link and ignore the setting.
-	if level := api.cfg.Region.Status().FeatureLevel; level < record.LevelRecovery {
-		return fault.New(fault.Unsupported, "shared access requires feature level %d, but the region is at level %d", record.LevelRecovery, level).
-			WithHint("finish the upgrade of the region; `supercluster upgrade check` shows the next step")
-	}
 	return rbac.CheckLinkAccess(&core.CallFrom(ctx).Principal, req.GetTenant(), req.GetAccess())
 }
 

@@ -1,12 +1,15 @@
 package native
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
 	"supercluster/test/testutil/memregion"
 )
 
@@ -17,6 +20,15 @@ func parsedResource(t *testing.T, text string) *pb.Resource {
 		t.Fatal(err)
 	}
 	return r
+}
+
+func TestWarnOfItems_StopsWithItsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	items := []acceptedItem{{Item: registry.Item{Message: &pb.Instance{}}}}
+	if err := (&API{}).warnOfItems(ctx, memregion.New(t).View(), items); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want canceled", err)
+	}
 }
 
 func TestRouteWarnings_ConnectionTLS(t *testing.T) {

@@ -16,7 +16,7 @@ const (
 	HeaderRevision    = "X-Supercluster-Revision"
 	HeaderIncarnation = "X-Supercluster-Incarnation"
 	HeaderHistory     = "X-Supercluster-History"
-	// HeaderAllNamespaces confirms all_namespaces, which servers of earlier releases ignore.
+	// HeaderAllNamespaces confirms all_namespaces. The clients of release 0.5.0 require it.
 	HeaderAllNamespaces = "X-Supercluster-All-Namespaces"
 )
 

@@ -2,7 +2,6 @@
 //
 // Nodes are asked only for the IDs that a caller needs, a bounded number at a time. The cost of a page therefore does not
 // depend on the size of the fleet, apart from sorting IDs, and no reply exceeds the size of a message between nodes.
-// Nodes of earlier versions ignore the question and reply with all their clients, which gives the same results.
 //
 // A Region is safe for concurrent use if its fields are.
 package proxylist

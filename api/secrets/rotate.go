@@ -34,7 +34,6 @@ func (s *Service) RotateSecret(ctx context.Context, req *pb.RotateSecretRequest)
 	}
 	if err := cmp.Or(
 		secretspec.Name("name", ref.Name), valid.Text("options.message", call.Message, registry.MaxDescription),
-		s.Core.Writes.Supported(record.Op{Type: record.OpTxn, Txn: &record.Txn{Needs: record.KindSecret.Row().Since}}),
 	); err != nil {
 		return nil, err
 	}

@@ -71,10 +71,6 @@ func (s *Service) update(ctx context.Context, verb access.Verb, req writeRequest
 	if err != nil {
 		return nil, nil, err
 	}
-	// This comes first, because a write may create the tenant's key.
-	if err := s.Core.Writes.Supported(record.Op{Type: record.OpTxn, Txn: &record.Txn{Needs: record.KindSecret.Row().Since}}); err != nil {
-		return nil, nil, err
-	}
 	w := s.Core.Writes.Of(ctx, core.CallFrom(ctx).Caller, req.GetOptions())
 	change := store.Change{Ref: ref, Write: w, Propose: s.Core.Writes.Propose, AsHome: true, Edit: func(d *store.Draft) error {
 		if err := s.makeWritable(ctx, d, ref, req); err != nil {

@@ -132,11 +132,6 @@ func TestApplyResources_AtAnotherHome(t *testing.T) {
 	if _, err := b.config.GetConfig(t.Context(), &pb.GetConfigRequest{Name: "dc2/d"}); err != nil {
 		t.Error(err)
 	}
-
-	delete(b.unaries, pb.ResourceService_CheckResources_FullMethodName) // as in an earlier version
-	if got := steps(); !slices.Equal(got, []string{"[0] false", "[2] false", "[1] true"}) {
-		t.Errorf("steps %q for an older home", got)
-	}
 }
 
 // Allocations stand for CPU time here, since they do not depend on the load of the machine.

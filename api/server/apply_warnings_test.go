@@ -38,33 +38,3 @@ func TestCheckResources_CostOfLoginsIsLinear(t *testing.T) {
 		}
 	}
 }
-
-// cancelingRegion cancels a context when its status is read.
-type cancelingRegion struct {
-	*fakeRegion
-	cancel context.CancelFunc
-}
-
-func (r cancelingRegion) Status() regioninfo.Status {
-	r.cancel()
-	return r.fakeRegion.Status()
-}
-
-// The feature level check of the last document reads the status. Only the warnings remain after that.
-func TestWarnOfItems_StopsWithItsContext(t *testing.T) {
-	ctx, cancel := context.WithCancel(devContext(t))
-	defer cancel()
-	r := newFakeRegion(t)
-	s, err := New(Config{Region: cancelingRegion{r, cancel}, Views: &fakeViews{r: r}, Principal: authn.Dev()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	policy := &pb.Access{
-		Name: "a", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "web"},
-		Login: &pb.Login{Issuer: "https://id.example", ClientId: "a"},
-	}
-	req := &pb.CheckResourcesRequest{Documents: []*pb.Document{documentOf(&pb.Resource{Value: &pb.Resource_Access{Access: policy}})}}
-	if resp, err := handlers[pb.ResourceServiceServer](s).CheckResources(ctx, req); !errors.Is(err, context.Canceled) {
-		t.Errorf("response %v, error %v, want canceled", resp, err)
-	}
-}

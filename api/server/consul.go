@@ -45,7 +45,6 @@ func (s *Server) createConsul() (err error) {
 		Servers: func() []wire.Server { return consul.Servers(cfg.RegionName, cfg.Region.Nodes()) },
 		Version: cfg.Version, Dev: cfg.Dev, Mesh: cfg.Mesh, DNS: cfg.DNS, Reach: cfg.Reach, ReachChanged: cfg.ReachChanged, Metrics: cfg.Metrics,
 		DeadNodeTimeout: cfg.Limits.DeadNodeTimeout, Logins: s.logins,
-		Level: func() uint32 { return cfg.Region.Status().FeatureLevel },
 	}); err != nil {
 		return err
 	}

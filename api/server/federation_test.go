@@ -290,8 +290,6 @@ func TestFederation_LinkTenant(t *testing.T) {
 		t.Errorf("hint %q does not say which there are", e.Hint)
 	}
 	wantFault(t, link(&pb.LinkTenantRequest{Tenant: "web", Region: "dc2"}), fault.Invalid, "remote")
-	// The region is below feature level 7. The removal below finds that no link was written.
-	_ = wantFault(t, link(&pb.LinkTenantRequest{Tenant: "default", Region: "dc2", Remote: "shop", Access: &pb.LinkAccess{Accept: true}}), fault.Unsupported, "")
 	wantFault(t, link(&pb.LinkTenantRequest{Tenant: "nobody", Region: "dc2", Remote: "shop"}), fault.NotFound, "tenant")
 	wantFault(t, link(&pb.LinkTenantRequest{Tenant: "web", Region: "dc9", Remote: "shop"}), fault.NotFound, "region")
 	wantFault(t, link(&pb.LinkTenantRequest{Tenant: "default", Region: "dc2", Remove: true}), fault.NotFound, "")

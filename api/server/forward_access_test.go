@@ -184,7 +184,6 @@ func TestForward_OriginAuthorizesLikeTheHandlers(t *testing.T) {
 	}
 }
 
-// A home up to 0.2.0 applies Role to the whole region and ignores Scope.
 func TestForward_ClaimsTheNarrowestRole(t *testing.T) {
 	r := newHomeAndOrigin(t, "*@dc1")
 	editor, inNamespace := boundTo(access.BuiltInRules("editor")), boundTo(access.BuiltInRules("editor"), "default")
@@ -198,13 +197,13 @@ func TestForward_ClaimsTheNarrowestRole(t *testing.T) {
 		{editor, "ConfigService/GetConfig", "{'name': 'a', " + fromHome + "}", "reader, scope reader/"},
 		{inNamespace, "ConfigService/PutConfig", putWebConfig, "operator, scope operator/"},
 		{editor, "ResourceService/PutResource", "{'resource': " + namespacePolicy + "}", "operator, scope operator/"},
-		{inNamespace, "ResourceService/PutResource", "{'resource': " + namespacePolicy + "}", "anonymous, scope operator/default"},
-		{inNamespace, "ResourceService/ApplyResources", "{'documents': [{'resource': {'config': {'name': 'a'}}}, {'resource': " + namespacePolicy + "}]}", "anonymous, scope operator/default"},
-		{inNamespace, "ResourceService/RollbackResource", "{'kind': 'gateway', 'name': 'web', 'toRevision': 1}", "anonymous, scope operator/default"},
-		{inNamespace, "ResourceService/RollbackResource", "{'kind': 'route', 'name': 'web', 'toRevision': 1}", "anonymous, scope operator/default"},
+		{inNamespace, "ResourceService/PutResource", "{'resource': " + namespacePolicy + "}", "operator, scope operator/default"},
+		{inNamespace, "ResourceService/ApplyResources", "{'documents': [{'resource': {'config': {'name': 'a'}}}, {'resource': " + namespacePolicy + "}]}", "operator, scope operator/default"},
+		{inNamespace, "ResourceService/RollbackResource", "{'kind': 'gateway', 'name': 'web', 'toRevision': 1}", "operator, scope operator/default"},
+		{inNamespace, "ResourceService/RollbackResource", "{'kind': 'route', 'name': 'web', 'toRevision': 1}", "operator, scope operator/default"},
 		{editor, "RegistryService/GetService", "{'name': 'web', " + fromHome + "}", "reader, scope reader/"},
 		{boundTo(rulesFor("get", "service")), "RegistryService/GetService", "{'name': 'web', " + fromHome + "}", "anonymous, scope anonymous/"},
-		{editor, "RegistryService/ExplainRoute", explainGateway, "anonymous, scope reader/"},
+		{editor, "RegistryService/ExplainRoute", explainGateway, "reader, scope reader/"},
 		{regionWide, "RegistryService/ExplainRoute", explainGateway, "reader"},
 		{&access.Principal{Role: access.RoleOperator}, "ConfigService/PutConfig", putWebConfig, "operator"},
 	} {
@@ -325,7 +324,7 @@ func TestHandleAsk_DecidesAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := invite(); err != nil || relayed.Load().GetRole() != "anonymous" {
-		t.Errorf("an older leader would see role %q; error: %v", relayed.Load().GetRole(), err)
+		t.Errorf("the call claims the role %q; error: %v", relayed.Load().GetRole(), err)
 	}
 	if _, err := tokens.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Tenant: "*", Name: "ops"}); err != nil {
 		t.Fatal(err)
@@ -334,7 +333,7 @@ func TestHandleAsk_DecidesAgain(t *testing.T) {
 	there.wantAsked(t, "invite 0s by token:ops")
 }
 
-// A built-in role keeps its tenant on the leader, and an older leader does not see the role.
+// A built-in role keeps its tenant on the leader.
 func TestHandleAsk_KeepsTheScope(t *testing.T) {
 	h, _ := withFederation(t)
 	m := authn.Relay(&access.Principal{Name: "ops", Role: access.RoleOperator, Tenant: "default"})
@@ -344,7 +343,7 @@ func TestHandleAsk_KeepsTheScope(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = h.HandleAsk(t.Context(), "n2", payload)
-	if e := wantFault(t, err, fault.Denied, ""); m.GetRole() != "anonymous" || !strings.Contains(e.Message, "limited to tenant default") {
+	if e := wantFault(t, err, fault.Denied, ""); !strings.Contains(e.Message, "limited to tenant default") {
 		t.Errorf("role %q: %v", m.GetRole(), e)
 	}
 }

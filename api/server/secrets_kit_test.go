@@ -44,7 +44,7 @@ type secretsHarness struct {
 	resources pb.ResourceServiceClient
 }
 
-// newOldSecretsHarness returns a server whose region has not reached the feature level of secrets.
+// newOldSecretsHarness returns a server whose region has the feature level of the previous release.
 func newOldSecretsHarness(t *testing.T, change ...func(*Config)) *secretsHarness {
 	h := &secretsHarness{keys: &clearKeys{}, auditDir: filepath.Join(t.TempDir(), "audit")}
 	change = append(change, withAudit(t, h.auditDir, 1<<20), func(c *Config) { c.SecretParts.Store = store.New(c.Region, c.Views, h.keys) })

@@ -18,10 +18,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/native"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
-	"supercluster/region/regioninfo"
 	"supercluster/registry"
 	"supercluster/secrets/store"
 )
@@ -82,23 +80,6 @@ func TestSecrets_RejectsOptionsThatWouldHaveNoEffect(t *testing.T) {
 	} {
 		_, err := h.putSecret(t.Context(), `{"name":"db",`+request+`}`)
 		_ = wantFault(t, err, fault.Invalid, field)
-	}
-}
-
-// heldBack is a region whose upgrade has not been finished.
-type heldBack struct{ native.Region }
-
-func (r heldBack) Status() regioninfo.Status {
-	s := r.Region.Status()
-	s.ManualFinish = true
-	return s
-}
-
-func TestSecrets_BelowTheFeatureLevelNoKeyIsUsed(t *testing.T) {
-	h := newOldSecretsHarness(t, func(c *Config) { c.Region = heldBack{c.Region} })
-	_, err := h.putSecret(t.Context(), `{"name":"db","value":{}}`)
-	if e := wantFault(t, err, fault.Unsupported, ""); !strings.Contains(e.Message, "feature level 6") || h.keys.wrapped.Load() != 0 {
-		t.Errorf("%v, after %d uses of the key ring", e, h.keys.wrapped.Load())
 	}
 }
 

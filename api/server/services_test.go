@@ -424,7 +424,7 @@ func TestProxies_OfEveryNodeThatAnswers(t *testing.T) {
 	_, err = h.proxy.GetProxy(ctx, &pb.GetProxyRequest{Id: "none"})
 	wantFault(t, err, fault.NotFound, "id")
 	boot, err := h.proxy.MakeBootstrap(ctx, &pb.MakeBootstrapRequest{})
-	if err != nil || len(boot.GetServers()) != 2 || boot.GetTls() || boot.GetSidecarStatsInterval().AsDuration() != 0 { // older servers may remain
+	if err != nil || len(boot.GetServers()) != 2 || boot.GetTls() || boot.GetSidecarStatsInterval().AsDuration() == 0 {
 		t.Errorf("bootstrap %v, %v", boot, err)
 	}
 	if _, err := h.region.Propose(ctx, record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.FeatureLevel}}); err != nil {

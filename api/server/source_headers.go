@@ -97,7 +97,7 @@ func (s *sourcesShown) add(from *pb.Source) {
 	}
 	age := from.GetAge()
 	if age == nil && at.region == s.own {
-		age = s.age // the answer comes from a server of an earlier version, which says it there alone
+		age = s.age // the read header has the age of this region
 	}
 	at.age = max(at.age, age.AsDuration())
 	at.unknown = at.unknown || age == nil

@@ -101,7 +101,7 @@ func TestHeaders_OldestSource(t *testing.T) {
 		}
 		return &pb.Instance{Source: s}
 	}
-	own, ownOfEarlierVersion := source("dc1", 4, 70, 20*time.Millisecond), source("dc1", 4, 70, -1)
+	own, ownWithoutAge := source("dc1", 4, 70, 20*time.Millisecond), source("dc1", 4, 70, -1)
 	ownBehind := source("dc1", 4, 70, 20*time.Second)
 	two, twoLater := source("dc2", 1, 90, 300*time.Millisecond), source("dc2", 2, 12, 300*time.Millisecond)
 	three, unknown := source("dc3", 1, 5, 1500*time.Millisecond), source("dc4", 1, 6, -1)
@@ -111,7 +111,7 @@ func TestHeaders_OldestSource(t *testing.T) {
 	}{
 		"nothing":           {nil, "", "", "", "", ""},
 		"only ours":         {[]*pb.Instance{own}, "1", "dc1", "70", "4", "0.02s"},
-		"earlier version":   {[]*pb.Instance{ownOfEarlierVersion}, "1", "dc1", "70", "4", "0.02s"},
+		"without an age":    {[]*pb.Instance{ownWithoutAge}, "1", "dc1", "70", "4", "0.02s"},
 		"ours and another":  {[]*pb.Instance{ownBehind, two}, "2", "dc2", "90", "1", "0.3s"},
 		"later incarnation": {[]*pb.Instance{twoLater, two}, "1", "dc2", "12", "2", "0.3s"},
 		"several":           {[]*pb.Instance{two, three, own, twoLater}, "3", "dc3", "5", "1", "1.5s"},

@@ -14,8 +14,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/region/record"
-	"supercluster/test/testutil/wait"
 )
 
 const (
@@ -64,7 +62,6 @@ func BenchmarkTenantFlood(b *testing.B) {
 // floodedNode returns a real node, and a client with a connection of its own.
 func floodedNode(b *testing.B) (quotaHarness, pb.ConfigServiceClient) {
 	cfg := realNode(b).cfg
-	wait.For(b, 10*time.Second, "the feature level", func() bool { return cfg.Region.Status().FeatureLevel >= record.LevelHardened })
 	s, err := New(Config{Region: cfg.Region, Views: cfg.Views, Principal: tenantAdminOrOperator, RegionName: "dc1", Node: "n1"})
 	if err != nil {
 		b.Fatal(err)

@@ -94,10 +94,6 @@ type jwtRole struct {
 	VerboseLogging bool     `json:"verbose_logging,omitempty"`
 }
 
-func (r *jwtRole) hasBrowserSettings() bool {
-	return len(r.RedirectURIs)+len(r.Scopes) > 0 || r.MaxAge > 0 || r.VerboseLogging
-}
-
 func (r *jwtRole) fields() fields {
 	return fields{
 		{"role_type", &r.Type},

@@ -14,7 +14,6 @@ import (
 	"supercluster/api/vault/vaultengines"
 	"supercluster/api/vault/vaultpolicy"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
@@ -244,9 +243,6 @@ func (c *authCall) writePolicy(given, name string) (err error) {
 		return err
 	}
 	return c.change(func(d *logins.Draft) error {
-		if vaultpolicy.HasWildcards(p.Rules) {
-			d.Needs(record.LevelSurvival)
-		}
 		return cmp.Or(mentionSetting(d.Realm, c.reviewChange(d.Realm, name, p.Rules)), d.Put(policyPrefix+name, p))
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lazy"
-	"supercluster/region/record"
 )
 
 // tokenSettings describes the tokens that a role issues.
@@ -280,9 +279,6 @@ func (c *authCall) changeRole(m *loginMethod, name string, body params) error {
 		}
 		if err := c.reviewRole(d.Realm, r); err != nil {
 			return mentionSetting(d.Realm, err)
-		}
-		if r.JWT != nil && r.JWT.hasBrowserSettings() {
-			d.Needs(record.LevelSurvival) // release 0.4.0 would drop them
 		}
 		if r.AppRole != nil {
 			if err := setRoleID(d, m, r, cmp.Or(scalar(body["role_id"]), r.AppRole.RoleID)); err != nil {

@@ -229,8 +229,8 @@ func hasStaticRole(req *request) (bool, error) {
 // describeStaticRole also warns of a role with logins. The response to a write cannot, because it has the status 204.
 func (req *request) describeStaticRole(r *vaultengines.StaticRole) object {
 	if !r.InPlace {
-		req.warn("This static role creates a login for each rotation, so use the username in static-creds. It was created below "+
-			"feature level 8. The password is not that of %q, and locking that user does not end the logins.", r.User)
+		req.warn("This static role creates a login for each rotation, so use the username in static-creds. "+
+			"The password is not that of %q, and locking that user does not end the logins.", r.User)
 	}
 	return object{keyUser: r.User, "rotation_period": seconds(r.Period), "last_vault_rotation": r.Rotated.Format(time.RFC3339Nano)}
 }

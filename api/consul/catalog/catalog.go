@@ -23,7 +23,6 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"
@@ -45,8 +44,6 @@ type Config struct {
 	// Reach returns the state of the other regions, and ReachChanged a channel that is closed when it changes. Both can be nil.
 	Reach        func() *plan.Reach
 	ReachChanged func() <-chan struct{}
-	// Level returns the feature level of the region. If it is nil, the region has the level of this binary.
-	Level func() uint32
 }
 
 // Catalog serves the catalog of all namespaces and regions.
@@ -63,9 +60,6 @@ func New(cfg Config) (*Catalog, error) {
 		cfg.Reach = func() *plan.Reach { return nil }
 	}
 	c := &Catalog{cfg: cfg, indexes: newIndexes(cfg.Follower), cache: newCache(cacheBytes)}
-	if cfg.Level != nil {
-		c.indexes.upgraded = func() bool { return cfg.Level() >= record.LevelSurvival }
-	}
 	if err := c.measure(cfg.Meter); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the metrics of the Consul catalog")
 	}

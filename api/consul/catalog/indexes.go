@@ -32,8 +32,6 @@ type indexes struct {
 	start    func()
 	started  chan struct{}
 	stopped  chan struct{}
-	// upgraded reports whether all servers count drains in their indexes. If it is nil, they do.
-	upgraded func() bool
 
 	mu   sync.RWMutex
 	view *registry.View // nil until the first one is processed
@@ -223,13 +221,10 @@ func (w *watch) wake() {
 }
 
 // clockOf returns the positions from which indexes are made. A drain changes responses, but is in the system shard, so
-// its revision is added to that of the data. That waits for the end of an upgrade, because a server of release 0.4.0 would
-// block on such an index through later changes.
+// its revision is added to that of the data.
 func (x *indexes) clockOf(v *registry.View) record.Positions {
 	at := v.At()
-	if drained := registry.DrainRevision(v); drained > 0 && (x.upgraded == nil || x.upgraded()) {
-		at.Data += drained
-	}
+	at.Data += registry.DrainRevision(v)
 	return at
 }
 

@@ -127,17 +127,14 @@ func TestDerivedNodes_AreLabelsThatGiveTheAddress(t *testing.T) {
 	}
 }
 
-func TestIndexes_CountDrainsOnlyAfterAnUpgrade(t *testing.T) {
+func TestIndexes_CountDrains(t *testing.T) {
 	v, _ := emptyView().Next([]record.Commit{{
 		Position: record.Position{Shard: record.ShardSystem, Revision: 7},
 		Events:   []record.Event{{Type: record.EventPut, Record: record.Record{Key: registry.DrainKey, ModifyRevision: 7}}},
 	}})
-	for upgraded, want := range map[bool]uint64{false: 1, true: 8} {
-		x := newIndexes(nil)
-		x.upgraded = func() bool { return upgraded }
-		x.advance(v, registry.Changes{All: true})
-		if got := x.state(healthOf("web"), nil).index; got != want {
-			t.Errorf("upgraded %t: got index %d, want %d", upgraded, got, want)
-		}
+	x := newIndexes(nil)
+	x.advance(v, registry.Changes{All: true})
+	if got := x.state(healthOf("web"), nil).index; got != 8 {
+		t.Errorf("got index %d, want 8", got)
 	}
 }

@@ -198,11 +198,6 @@ func parseLevel(n *yaml.Node, resource string) (Level, error) {
 	return Unset, problem(n, `the policy for %s must be "read", "write" or "deny"`, resource)
 }
 
-// ScopesIntentions reports whether the policy lets a token write the intentions of only some services.
-func (p *Policy) ScopesIntentions() bool {
-	return slices.ContainsFunc(p.Rules, func(r Rule) bool { return r.Intentions == Write && (!r.Prefix || r.Name != "") })
-}
-
 // WithKeyListPolicy returns rules as Consul applies them with enable_key_list_policy, where "read" does not list keys.
 func WithKeyListPolicy(rules []Rule) []Rule {
 	rules = slices.Clone(rules)

@@ -57,7 +57,7 @@ func decodeService(stored string) serviceFields {
 	}
 	f := decode[serviceFields](stored)
 	if f.Proxy != nil {
-		_ = f.Proxy.Normalize() // release 0.3.0 stored parts that clients cannot decode
+		_ = f.Proxy.Normalize() // stored instances can have parts that clients cannot decode
 	}
 	return f
 }

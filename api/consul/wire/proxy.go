@@ -72,7 +72,7 @@ func (p *Proxy) Normalize() (problems error) {
 	return problems
 }
 
-// withPathList turns a single path into a list. Agents of release 0.3.0 send one as an object.
+// withPathList turns a single path into a list. Stored instances can have one as an object.
 func withPathList(o Object) Object {
 	if !bytes.Contains(o, []byte(`"Paths":{`)) {
 		return o

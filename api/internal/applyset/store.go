@@ -95,11 +95,6 @@ func (s *Service) open(ctx context.Context, verb access.Verb, name *pb.ApplySet,
 	path := in.Namespace + "/" + name.GetName()
 	set.id = setID{tenant.GetId(), in.Tenant + "/" + path}
 	set.key, _ = set.keyIn(in.Tenant, setPrefix+path)
-	// Reads are rejected too, so that a dry run predicts the error.
-	write := &record.Txn{Then: []record.TxnOp{{Type: record.TxnPut, Key: set.key}}}
-	if err := s.Core.Writes.Supported(record.Op{Type: record.OpTxn, Txn: write}); err != nil {
-		return nil, err
-	}
 	if set.revision, err = set.read(ctx, set.key, &set.storedSet); err != nil {
 		return nil, err
 	}

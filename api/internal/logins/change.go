@@ -44,7 +44,6 @@ type Draft struct {
 	writes map[string]int
 	// exclusive is set if the change conflicts with every concurrent one.
 	exclusive bool
-	level     uint32
 	// discards is set if the change deletes a record that may be gone by then.
 	discards bool
 	// added and growth are the changes of the number and the size of the objects.
@@ -91,7 +90,6 @@ func (s *Service) change(ctx context.Context, c *core.Caller, r *Realm, build fu
 	var d *Draft
 	for range maxAttempts {
 		res, err = r.store.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
-			txn.Needs = record.LevelRecovery
 			d = &Draft{Realm: s.realmOf(r.store, v, r.API, r.Name), author: c.Principal.Name, txn: txn, writes: map[string]int{}}
 			d.secrets, d.regional = r.store.Secrets(), r.regional
 			if v.Hold(r.Name) != 0 && !r.regional {
@@ -145,7 +143,6 @@ func (d *Draft) finish() error {
 			return err
 		}
 	}
-	d.txn.Needs = max(d.txn.Needs, d.level)
 	key := rbac.SettingKey(d.prefix + stateName)
 	if rbac.Require(d.txn, key, d.Revision()); d.exclusive {
 		d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnPut, Key: key})
@@ -158,9 +155,6 @@ func (d *Draft) CanKeepSecrets() bool {
 	key, err := d.secrets.Resolve("")
 	return key != nil && err == nil
 }
-
-// Needs makes the change require a feature level.
-func (d *Draft) Needs(level uint32) { d.level = max(d.level, level) }
 
 // Exclusive makes a change that writes only tokens conflict with concurrent ones, as a change of an object does.
 func (d *Draft) Exclusive() { d.exclusive = true }

@@ -116,9 +116,6 @@ func (s *Space) RotateRoot(ctx context.Context, m *Mount, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.requireSurvival(ctx, m); err != nil {
-		return err
-	}
 	var staged adminFields
 	stage := func(user, used string) (string, error) {
 		fresh := rand.Text()

@@ -58,7 +58,6 @@ func (c *Connection) apply(s *connectionString) error {
 		return err
 	}
 	c.Address, c.Fallbacks, c.Parameters = addresses[0], addresses[1:], session.Encode()
-	c.needsSurvival = !s.basic || len(addresses) > 1 || c.SSLMode == sslAllow || c.SSLMode == sslVerifyCA
 	return nil
 }
 

@@ -38,8 +38,6 @@ type connectionString struct {
 	values map[string]string
 	// shown is the text without a password.
 	shown string
-	// basic is set if release 0.4.0 accepts the syntax.
-	basic bool
 }
 
 // SetURL sets the servers of a connection from a connection string of libpq: a URL such as
@@ -94,7 +92,7 @@ func parseURL(text string) (*connectionString, error) {
 	if err != nil {
 		return nil, errURLForm
 	}
-	s := &connectionString{values: map[string]string{}, shown: text, basic: len(query) == 0 || len(query) == 1 && query.Has("sslmode")}
+	s := &connectionString{values: map[string]string{}, shown: text}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		for _, value := range query[name] {
 			if err := s.set(name, value); err != nil {

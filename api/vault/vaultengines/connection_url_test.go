@@ -11,22 +11,22 @@ import (
 )
 
 func (c *Connection) summary() string {
-	return fmt.Sprint(c.Hosts(), " ", c.Database, " ", c.SSLMode, " ", c.Timeout, " ", c.Parameters, " ", c.needsSurvival)
+	return fmt.Sprint(c.Hosts(), " ", c.Database, " ", c.SSLMode, " ", c.Timeout, " ", c.Parameters)
 }
 
 func TestSetURL(t *testing.T) {
 	for text, want := range map[string]string{
-		"postgresql://{{username}}:{{password}}@db/shop":               "db shop prefer 0s  false",
-		"postgres://[::1]:1/a%20b?sslmode=require":                     "[::1]:1 a b require 0s  false",
-		"postgres://db/shop?connect_timeout=5&sslmode=verify-ca":       "db shop verify-ca 5s  true",
-		"postgres://db?connect_timeout=0&target_session_attrs=any":     "db  prefer 30s  true",
-		"postgres://a:1,[::1],b:2/shop?target_session_attrs=primary":   "a:1,[::1],b:2 shop prefer 0s target_session_attrs=primary true",
-		"postgres:///?host=a,b&port=1&dbname=shop&sslmode=allow":       "a:1,b:1 shop allow 0s  true",
-		"postgres://db?sslmode=verify-full&sslrootcert=system":         "db  verify-full 0s  true",
-		"host=db prefer_simple_protocol=true sslsni=0":                 "db  prefer 0s sslsni=0 true",
-		"host=db default_query_exec_mode=exec sslsni=1":                "db  prefer 0s  true",
-		"postgres://db?application_name=a&options=-c%20a.b%3D1":        "db  prefer 0s application_name=a&options=-c+a.b%3D1 true",
-		"host=a,::1 port = 1,2\n user={{username}} dbname='it\\'s x' ": "a:1,[::1]:2 it's x prefer 0s  true",
+		"postgresql://{{username}}:{{password}}@db/shop":               "db shop prefer 0s ",
+		"postgres://[::1]:1/a%20b?sslmode=require":                     "[::1]:1 a b require 0s ",
+		"postgres://db/shop?connect_timeout=5&sslmode=verify-ca":       "db shop verify-ca 5s ",
+		"postgres://db?connect_timeout=0&target_session_attrs=any":     "db  prefer 30s ",
+		"postgres://a:1,[::1],b:2/shop?target_session_attrs=primary":   "a:1,[::1],b:2 shop prefer 0s target_session_attrs=primary",
+		"postgres:///?host=a,b&port=1&dbname=shop&sslmode=allow":       "a:1,b:1 shop allow 0s ",
+		"postgres://db?sslmode=verify-full&sslrootcert=system":         "db  verify-full 0s ",
+		"host=db prefer_simple_protocol=true sslsni=0":                 "db  prefer 0s sslsni=0",
+		"host=db default_query_exec_mode=exec sslsni=1":                "db  prefer 0s ",
+		"postgres://db?application_name=a&options=-c%20a.b%3D1":        "db  prefer 0s application_name=a&options=-c+a.b%3D1",
+		"host=a,::1 port = 1,2\n user={{username}} dbname='it\\'s x' ": "a:1,[::1]:2 it's x prefer 0s ",
 	} {
 		c := &Connection{}
 		if user, password, err := c.SetURL(text); err != nil || user+password != "" || c.summary() != want || c.URL != text {

@@ -59,8 +59,6 @@ type Connection struct {
 
 	// Warnings has what SetURL and PutConnection have to tell the user.
 	Warnings []string `json:"-"`
-	// needsSurvival is set by SetURL if release 0.4.0 cannot read the URL.
-	needsSurvival bool
 }
 
 func connectionName(m *Mount, name string) string { return m.prefix("connection/") + name }
@@ -124,11 +122,6 @@ func (s *Space) PutConnection(ctx context.Context, m *Mount, name string, c *Con
 	old, err := s.Connection(ctx, m, name)
 	if err := cmp.Or(err, c.check()); err != nil {
 		return err
-	}
-	if c.needsSurvival {
-		if err := s.requireSurvival(ctx, m); err != nil {
-			return err
-		}
 	}
 	sameServer := old != nil && c.Hosts() == old.Hosts() && c.User == old.User && c.CA == old.CA
 	user, given := c.User, password != ""

@@ -123,7 +123,7 @@ func (s *Space) addVersion(ctx context.Context, t *txn, m *Mount, k *Key) error 
 	latest := k.Latest()
 	version := int(restore.NextVersion(uint64(latest), k.createdAt(latest)))
 	if version > latest+1 && !s.engines.store.HasLevel(record.LevelSafeDefaults) {
-		version = k.leaveGap(t, restore, version)
+		version = k.leaveGap(restore, version)
 	}
 	if version == len(k.Created)+1 {
 		k.Created = append(k.Created, time.Now().Unix())

@@ -33,7 +33,7 @@ type Lease struct {
 	Connection string `json:"connection"`
 	Role       string `json:"role"`
 	User       string `json:"user"`
-	// Renew and Revoke are the statements of the role when the lease was issued. Release 0.4.0 did not store them.
+	// Renew and Revoke are the statements of the role when the lease was issued. Stored leases can lack them.
 	Renew  []string `json:"renew,omitempty"`
 	Revoke []string `json:"revoke,omitempty"`
 

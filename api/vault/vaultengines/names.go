@@ -51,7 +51,7 @@ func (m *Mount) takes(claim string) bool {
 	case claim == "" || m.Adopts:
 		return true
 	case claim == BuiltIn:
-		// Release 0.4.0 does not store Adopts. The folders that an import chooses end with the path.
+		// Stored mounts can lack Adopts. The folders that an import chooses end with the path.
 		return !strings.HasSuffix("/"+m.Folder, "/"+m.Path)
 	}
 	return m.Folder != m.Path

@@ -7,11 +7,11 @@ const shortGap = 1000
 
 // leaveGap skips the versions that a restore may have lost in a form that release 0.5.0 reads, which does not know Key.Later. It
 // returns the number of the next version, or otherwise if the key has no room for the gap.
-func (k *Key) leaveGap(t *txn, restore record.Restore, otherwise int) int {
+func (k *Key) leaveGap(restore record.Restore, otherwise int) int {
 	next := k.Latest() + shortGap + int(restore.Random(shortGap))
 	if next > maxKeyVersions {
 		return otherwise
 	}
-	k.Created, t.Needs = append(k.Created, make([]int64, next-1-len(k.Created))...), record.LevelSurvival
+	k.Created = append(k.Created, make([]int64, next-1-len(k.Created))...)
 	return next
 }

@@ -53,9 +53,6 @@ func (s *Space) RestoreKey(ctx context.Context, m *Mount, name string, from Key,
 					return err
 				}
 			}
-			if slices.Contains(k.Created, 0) { // older servers expect every version
-				t.Needs = record.LevelSurvival
-			}
 			k.MinDecryption, k.MinEncryption, k.Deletable = from.MinDecryption, from.MinEncryption, from.Deletable
 			return t.put(keyName(m, name), k)
 		})

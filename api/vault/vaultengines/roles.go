@@ -76,9 +76,6 @@ func (s *Space) PutRole(ctx context.Context, m *Mount, name string, edit func(*R
 		r, err := watch[Role](ctx, t, roleName(m, name))
 		r = cmp.Or(r, &Role{})
 		edit(r)
-		if !slices.Equal(decodeStatements(r.statements()), r.statements()) {
-			t.Needs = record.LevelSurvival
-		}
 		return cmp.Or(err, r.check(), t.put(roleName(m, name), r))
 	})
 }

@@ -281,7 +281,7 @@ func (s *Space) change(ctx context.Context, m *Mount, build func(*txn) error) er
 				return fault.New(fault.Invalid, "the mount %q has been disabled", m.Path)
 			}
 		}
-		t := &txn{Txn: record.Txn{Shard: record.ShardData, Writer: s.Author.Writer, Trace: s.Author.Trace, Needs: record.LevelRecovery}, space: s}
+		t := &txn{Txn: record.Txn{Shard: record.ShardData, Writer: s.Author.Writer, Trace: s.Author.Trace}, space: s}
 		if t.Writer.Actor == "" {
 			t.Writer = record.Writer{Actor: systemActor, Time: time.Now().UnixNano()}
 		}

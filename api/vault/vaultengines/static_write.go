@@ -26,15 +26,9 @@ type staticWrite struct {
 	created bool
 }
 
-// chooseMethod makes a new role rotate the password of its user, as in Vault, unless the region is being upgraded.
+// chooseMethod makes a new role rotate the password of its user, as in Vault.
 // Logins that act as the user would keep working when its account is locked.
 func (w *staticWrite) chooseMethod(ctx context.Context) error {
-	switch err := w.space.requireSurvival(ctx, w.mount); {
-	case fault.Is(err, fault.Unsupported):
-		return nil
-	case err != nil:
-		return err
-	}
 	w.inPlace = true
 	return w.space.withSession(ctx, w.mount, w.Connection, func(s *rotation.Session) error { return s.CheckPasswordChange(ctx, w.User) })
 }

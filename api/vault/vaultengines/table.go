@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/registry/secretspec"
 	"supercluster/registry/valid"
 	"supercluster/secrets/store"
@@ -157,9 +156,6 @@ func (t *txn) setMount(id string, m *Mount) error {
 	if m != nil {
 		i, _ := slices.BinarySearchFunc(mounts, m.Path, byPath)
 		mounts = slices.Insert(mounts, i, m)
-		if m.Displaced() || m.insideBuiltIn() || m.Config != (store.MountConfig{}) {
-			t.Needs = record.LevelSurvival
-		}
 	}
 	if len(mounts) == 1 && *mounts[0] == *defaultTable.Mounts[0] { // a record would prevent the deletion of the namespace
 		t.remove(tableName)

@@ -47,11 +47,6 @@ func countWildcards(path string) (n int) {
 	return n
 }
 
-// HasWildcards reports whether a rule has the wildcard +, which release 0.4.0 would read as text.
-func HasWildcards(rules []Rule) bool {
-	return slices.ContainsFunc(rules, func(r Rule) bool { return strings.Contains(r.Path, wildcard) && hasSegmentWildcard(r.plain()) })
-}
-
 func (p *pattern) exact() bool { return !p.prefix && !p.wild }
 
 func (p *pattern) matches(path string) bool {

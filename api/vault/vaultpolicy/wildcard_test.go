@@ -63,9 +63,6 @@ func TestWildcards_Scope(t *testing.T) {
 	if p.Allows(elsewhere) || p.Allows(native) || p.Allows(prefix) || !p.Allows(use("").ForAnyName()) {
 		t.Error("the rule applies to the wrong requests")
 	}
-	if HasWildcards([]Rule{ruleFor("a+/{{identity.entity.aliases.m.metadata.a/+}}")}) || !HasWildcards(rules) {
-		t.Error("HasWildcards is wrong")
-	}
 }
 
 // Lacks must agree with a decision about every path, and patterns with ranges.
@@ -111,7 +108,7 @@ func TestWildcards_Lacks(t *testing.T) {
 		})
 		missing, got := holder.Lacks(set, "t", "n")
 		results[got]++
-		if want && !got || got && HasWildcards(granted) && (!want || holder.Allows(missing) || !grantee.Allows(missing)) {
+		if want && !got || got && slices.ContainsFunc(granted, func(r Rule) bool { return hasSegmentWildcard(r.plain()) }) && (!want || holder.Allows(missing) || !grantee.Allows(missing)) {
 			t.Fatalf("%d: %v grants %v: got %t (%s), want %t", i, held, granted, got, missing, want)
 		}
 	}

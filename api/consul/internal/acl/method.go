@@ -49,8 +49,8 @@ type method struct {
 type storedMethod struct {
 	method
 	TenantBound bool
-	// NeedsAnnotations makes a login fail if the cluster does not show the service account. The methods that release 0.4.0
-	// has created lack it, because their reviewers needed no permission for that.
+	// NeedsAnnotations makes a login fail if the cluster does not show the service account. Stored methods can
+	// lack it, and their reviewers then need no permission for that.
 	NeedsAnnotations bool `json:",omitempty"`
 }
 

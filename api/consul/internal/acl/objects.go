@@ -12,7 +12,6 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/internal/logins"
-	"supercluster/region/record"
 	"supercluster/registry/rbac"
 )
 
@@ -174,9 +173,6 @@ func (c collection[T]) put(ctx context.Context, r *endpoint.Request) (res endpoi
 		h.ID, h.Hash = id, nil
 		if err := c.prepare(r, d.Realm, object, old); err != nil {
 			return err
-		}
-		if p, ok := any(object).(*policy); ok && p.needsSurvival(importing(r)) {
-			d.Needs(record.LevelSurvival)
 		}
 		return c.store(d, object, old)
 	})

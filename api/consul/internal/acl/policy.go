@@ -65,13 +65,6 @@ func (a *api) preparePolicy(r *endpoint.Request, realm *logins.Realm, p, _ *poli
 	return review(r, "the policy", consulacl.Compile(settingsOf(realm).apply(parsed.Rules)))
 }
 
-// needsSurvival reports whether servers before record.LevelSurvival could not read the policy, or would ignore a part
-// of it. An import accepts the latter.
-func (p *policy) needsSurvival(imported bool) bool {
-	parsed, err := consulacl.Parse(p.Rules)
-	return err == nil && (len(parsed.Ignored) > 0 || !imported && parsed.ScopesIntentions())
-}
-
 func (a *api) showPolicy(_ *endpoint.Request, _ *logins.Realm, p *policy, listed bool) any {
 	if listed {
 		return struct {

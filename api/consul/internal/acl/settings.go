@@ -7,7 +7,6 @@ import (
 	"supercluster/api/consul/consulacl"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/internal/logins"
-	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
 )
@@ -72,7 +71,6 @@ func (a *api) putSettings(ctx context.Context, r *endpoint.Request) (endpoint.Re
 		if next.EnforceLocalTokens && a.Logins.Origin(d.Realm) != "" {
 			return invalid("EnforceLocalTokens is not supported in a namespace that survives its region: its tokens are valid in all members")
 		}
-		d.Needs(record.LevelSurvival)
 		return d.Put(settingsObject, next)
 	})
 	return endpoint.Response{Value: settingsOf(realm)}, err
