@@ -68,9 +68,6 @@ func (c *Client) Register(ctx context.Context, instance *pb.Instance, opts ...Re
 	if err != nil {
 		return nil, err
 	}
-	if err := c.CheckMeshSupport(ctx, r.instance); err != nil {
-		return nil, err
-	}
 	if r.instance.Id, err = r.register(ctx); err != nil {
 		return nil, err
 	}

@@ -146,10 +146,6 @@ func (c *Client) watch(
 			return err
 		}
 	}
-	if header != nil && request.GetAllNamespaces() && len(header.Get("x-supercluster-all-namespaces")) == 0 {
-		return fault.New(fault.Unsupported, "%s runs a release that cannot watch all namespaces", c.config.Servers[s.at]).
-			WithHint("upgrade the server, or watch each namespace separately")
-	}
 	if header != nil && opened != nil {
 		if err := opened(header); err != nil {
 			return err

@@ -18,8 +18,7 @@ import (
 	"supercluster/internal/base/syntax"
 )
 
-// credentials is the file of saved tokens. It is separate from the context file, which commands
-// print and which earlier releases read strictly.
+// credentials is the file of saved tokens. It is separate from the context file, which commands print.
 type credentials struct {
 	Credentials []credential `json:"credentials"`
 }

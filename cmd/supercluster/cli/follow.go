@@ -38,7 +38,7 @@ func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, s
 		}
 		fresh := request.GetFromRevision() == 0
 		if running = true; fresh {
-			c.startOf(ctx, header, request)
+			resumeAfterHeader(header, request)
 		}
 		if !resumed && !pinned {
 			state.begin(ctx, region)
@@ -86,7 +86,7 @@ func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, s
 // revisions of a restored region do not continue those that the watch has seen.
 func SameHistory(known *string, header metadata.MD) error {
 	id := strings.Join(header.Get("x-supercluster-history"), "")
-	if id == "" { // a server of an earlier version
+	if id == "" { // the stream has failed before its header
 		return nil
 	}
 	if *known != "" && *known != id {
@@ -97,15 +97,12 @@ func SameHistory(known *string, header metadata.MD) error {
 	return nil
 }
 
-// startOf records where a watch "after the newest" began, so that it can resume before its first
-// message. Servers of earlier versions do not say it, and are asked for their revision.
-func (c *Client) startOf(ctx context.Context, header metadata.MD, request *pb.WatchRequest) {
+// resumeAfterHeader records where a watch "after the newest" began, so that it can resume before its first message.
+func resumeAfterHeader(header metadata.MD, request *pb.WatchRequest) {
 	number := func(key string) (uint64, error) { return strconv.ParseUint(strings.Join(header.Get(key), ""), 10, 64) }
 	if revision, err := number("x-supercluster-revision"); err == nil {
 		request.FromRevision = revision + 1
 		request.FromIncarnation, _ = number("x-supercluster-incarnation")
-	} else if h := c.position(ctx, pb.Consistency_CONSISTENCY_LOCAL); h != nil {
-		request.FromRevision, request.FromIncarnation = h.GetRevision()+1, h.GetIncarnation()
 	}
 }
 

@@ -18,8 +18,7 @@ const forwardHeader = "x-forward"
 
 // forwardReporter tells the user that a write goes to another region, before it is forwarded. It
 // marks the write with forwardHeader: a server that would forward it rejects it and names the home,
-// so a local write costs no extra call. An older server forwards the write at once, and its
-// response names the region. It also reports a write whose --request-id was already applied, and the
+// so a local write costs no extra call. It also reports a write whose --request-id was already applied, and the
 // first one that has no copy in another region.
 type forwardReporter struct {
 	*client.Client

@@ -193,7 +193,7 @@ func TestToken_ContextKeepsItSecret(t *testing.T) {
 		t.Errorf("the credentials file is %v (error %v)", info, err)
 	}
 	contexts, err := os.ReadFile(filepath.Join(dir, "contexts.yaml"))
-	if err != nil || strings.Contains(string(contexts), "token") { // release 0.2.0 rejects unknown keys
+	if err != nil || strings.Contains(string(contexts), "token") {
 		t.Errorf("the context file is %q (error %v)", contexts, err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "credentials.yaml"), []byte("credentials: "+secret), 0o600); err != nil {

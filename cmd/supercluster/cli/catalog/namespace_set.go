@@ -48,18 +48,9 @@ func namespaceSetCommand(a *cli.App) *cobra.Command {
 		r, err := c.Resources.PutResource(ctx, &pb.PutResourceRequest{
 			Resource: registry.ResourceOf(record.KindNamespace, next), ExpectRevision: revision, Options: options,
 		})
-		if err := cmp.Or(err, checkGrantsStored(next, r.GetResource().GetNamespace())); err != nil {
+		if err != nil {
 			return err
 		}
 		return a.Print(r, func(t *cli.Table) { t.Note("namespace %s changed in tenant %s", args[0], tenant) })
 	})
-}
-
-// checkGrantsStored detects a server of release 0.4.0, which drops the setting.
-func checkGrantsStored(sent, stored *pb.Namespace) error {
-	if sent.GetUnrestrictedVaultGrants() && stored != nil && !stored.GetUnrestrictedVaultGrants() {
-		return fault.New(fault.Unsupported, "the server has written the namespace without unrestricted_vault_grants").
-			WithHint("upgrade the region, and then use `supercluster namespace set`")
-	}
-	return nil
 }

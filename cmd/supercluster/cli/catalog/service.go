@@ -112,11 +112,7 @@ func registerInstance(a *cli.App, cmd *cobra.Command, service string, r *registr
 		}
 		r.instance.Ports[name] = uint32(port)
 	}
-	warnOfLists(a, r.instance.GetTags(), r.instance.GetMetadata())
 	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-		if err := c.Conn.CheckMeshSupport(ctx, &r.instance); err != nil {
-			return err
-		}
 		options, err := c.WriteOptions(ctx, *r.message)
 		if err != nil {
 			return err

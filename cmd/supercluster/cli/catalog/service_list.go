@@ -41,7 +41,7 @@ func serviceListCommand(a *cli.App) *cobra.Command {
 		req.Names, req.AllNamespaces = args, *all
 		view := func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			req.Read, req.Tenant, req.Namespace = c.Read, c.Tenant, c.NamespaceUnless(*all)
-			list := requireFilters(c.Registry.ListServices, *count)
+			list := c.Registry.ListServices
 			if *count {
 				return countServices(ctx, a, list, req)
 			}
@@ -67,20 +67,6 @@ func parseServiceHealth(words []string) (all []pb.ServiceHealth, err error) {
 }
 
 type serviceLister = func(context.Context, *pb.ListServicesRequest, ...grpc.CallOption) (*pb.ListServicesResponse, error)
-
-// requireFilters rejects a response from a server that has ignored the filters of the request. It
-// checks each page, because pages can come from different servers.
-func requireFilters(list serviceLister, counts bool) serviceLister {
-	return func(ctx context.Context, req *pb.ListServicesRequest, options ...grpc.CallOption) (*pb.ListServicesResponse, error) {
-		resp, err := list(ctx, req, options...)
-		filtered := req.GetNameContains() != "" || len(req.GetNames()) > 0 || len(req.GetHealth()) > 0 || req.GetAllNamespaces()
-		if err == nil && (filtered || counts) && resp.GetCounts() == nil {
-			return nil, fault.New(fault.Unsupported, "node %s runs a release that cannot filter or count services", resp.GetHeader().GetNode()).
-				WithHint("upgrade the server, or omit service names, --name, --health, --count and --all-namespaces")
-		}
-		return resp, err
-	}
-}
 
 func countServices(ctx context.Context, a *cli.App, list serviceLister, req *pb.ListServicesRequest) (*pb.ReadHeader, error) {
 	req.PageSize = 1

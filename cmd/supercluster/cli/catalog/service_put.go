@@ -46,7 +46,6 @@ func servicePutCommand(a *cli.App) *cobra.Command {
 	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		s := &pb.Service{Name: args[0], Metadata: meta, FailClosed: *closed, PrivateConnections: *private}
-		warnOfLists(a, nil, meta)
 		var err error
 		if s.Tls, err = tls.message(a); err != nil {
 			return err

@@ -101,7 +101,7 @@ func namespaceCreateCommand(a *cli.App) *cobra.Command {
 		tenant := cmp.Or(c.Tenant, "default")
 		in := &pb.Namespace{Tenant: tenant, Name: args[0], Description: *description, UnrestrictedVaultGrants: *unrestricted}
 		r, err := c.Tenants.CreateNamespace(ctx, &pb.CreateNamespaceRequest{Namespace: in, Options: options})
-		if err := cmp.Or(err, checkGrantsStored(in, r.GetNamespace())); err != nil {
+		if err != nil {
 			return err
 		}
 		return a.Print(r, func(t *cli.Table) { t.Note("namespace %s created in tenant %s", args[0], tenant) })

@@ -31,7 +31,7 @@ func federationStatusCommand(a *cli.App) *cobra.Command {
 	}
 	group := cmd.Flags().Bool("group", false, "show the fence and the peers of the group that stores the surviving namespaces")
 	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
-		s, err := getFederation(ctx, c, *group)
+		s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{Group: *group})
 		if err != nil {
 			return err
 		}

@@ -12,15 +12,6 @@ import (
 	"supercluster/internal/base/fault"
 )
 
-// getFederation returns the status of the region, or that of the group which it hosts.
-func getFederation(ctx context.Context, c *cli.Client, group bool) (*pb.GetFederationResponse, error) {
-	s, err := c.Federation.GetFederation(ctx, &pb.GetFederationRequest{Group: group})
-	if err == nil && group && s.GetRegion().GetGroup() == nil {
-		return nil, fault.New(fault.Unsupported, "the server runs a release that has no groups")
-	}
-	return s, err
-}
-
 // describeGroup calls add with each heading and text that describe the group of the surviving namespaces.
 func describeGroup(g *pb.GroupStatus, add func(heading, text string)) {
 	if g == nil {

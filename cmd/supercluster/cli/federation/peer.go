@@ -46,9 +46,6 @@ its old keys are no longer trusted. Its records, tenant links and placements are
 				return err
 			}
 			inv := r.GetInvitation()
-			if *replace != "" && len(inv.GetReplacedKey()) == 0 {
-				return fault.New(fault.Unsupported, "the server does not support --replace-keys").WithHint("finish the upgrade of this region")
-			}
 			data, err := cli.APIJSON(inv)
 			if err != nil {
 				return err

@@ -21,8 +21,8 @@ still running, also remove this region there. Peering again requires a new invit
 Consul and etcd APIs exist only there; ` + "`region retire --dry-run`" + ` in that region lists them.
 
 With --everywhere, all other peers remove it too, and each of them authorizes the request. The region must no longer be a
-home, so take it over first. The command fails if any peer refuses, is unreachable or runs release 0.4.0 or earlier, and
-names it. Repeat the command to finish.`,
+home, so take it over first. The command fails if any peer refuses or is unreachable, and names it.
+Repeat the command to finish.`,
 		Example: "  supercluster region peer remove dc2\n  supercluster region peer remove dc2 --everywhere --dry-run", Args: cli.Args(1, 1),
 	}
 	g := newGuard(a, cmd)
@@ -92,10 +92,6 @@ func (g *guard) requestRemoval(region string, dryRun bool) (r *pb.RemovePeerEver
 		r, err = c.Federation.RemovePeerEverywhere(ctx, &pb.RemovePeerEverywhereRequest{Region: region, DryRun: dryRun})
 		return err
 	})
-	if fault.Is(err, fault.Unsupported) {
-		return nil, fault.New(fault.Unsupported, "--everywhere requires a federated region that runs a release after 0.4.0; nothing was changed").
-			WithHint("run the command in such a region, or without the flag in each member")
-	}
 	return r, err
 }
 

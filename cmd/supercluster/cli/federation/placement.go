@@ -219,11 +219,6 @@ resolving NAME, so they work while the other region is down. See docs/guides/sha
 		}
 		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_LinkTenant{LinkTenant: request}}
 		return g.run(change, nil, func(ctx context.Context, c *cli.Client) error {
-			if request.GetAccess() != nil {
-				if err := cli.RequireSharedAccess(ctx, c, *as); err != nil {
-					return err
-				}
-			}
 			r, err := c.Federation.LinkTenant(ctx, request)
 			if err != nil {
 				return err

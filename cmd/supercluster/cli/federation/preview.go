@@ -60,11 +60,7 @@ func (g *guard) run(req *pb.PreviewChangeRequest, prepare, change step) error {
 			}
 		}
 		r, err = pb.NewRetentionServiceClient(c.Conn).PreviewChange(ctx, req)
-		switch {
-		case *g.dryRun && fault.Is(err, fault.Unsupported):
-			return fault.Wrap(fault.Unsupported, err, "the server cannot preview this change; nothing was changed").
-				WithHint("--dry-run requires a federated region that runs a release after 0.3.0")
-		case *g.dryRun, fault.KindOf(err).Retryable(), ctx.Err() != nil:
+		if *g.dryRun || fault.KindOf(err).Retryable() || ctx.Err() != nil {
 			return err
 		}
 		unavailable = err // the change may still be possible, and otherwise reports its own error
@@ -81,16 +77,8 @@ func (g *guard) run(req *pb.PreviewChangeRequest, prepare, change step) error {
 			return err
 		}
 	}
-	if err := g.a.Call(g.cmd, change); err != nil {
-		return err
-	}
-	if fault.Is(unavailable, fault.Unsupported) && hides(req) {
-		g.a.Remark("warning: %s", olderServer)
-	}
-	return nil
+	return g.a.Call(g.cmd, change)
 }
-
-const olderServer = "the server runs an older release, which stops enforcing the policies that a change hides"
 
 // hides reports whether a request is meant to take records away.
 func hides(req *pb.PreviewChangeRequest) bool {
@@ -110,8 +98,6 @@ func (g *guard) confirm(req *pb.PreviewChangeRequest, r *pb.PreviewChangeRespons
 	switch {
 	case len(g.shown) == 0 && !hides(req):
 		return nil
-	case fault.Is(unavailable, fault.Unsupported):
-		g.a.Remark("warning: %s", olderServer)
 	case fault.Is(unavailable, fault.Denied):
 		g.a.Remark("warning: counting the affected records requires the permission `list federation`")
 	case unavailable != nil:

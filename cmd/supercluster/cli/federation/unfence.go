@@ -37,7 +37,7 @@ A restored group waits for its regions in the same way. --group lifts its fence.
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var status *pb.GetFederationResponse
 		err := a.Call(cmd, func(ctx context.Context, c *cli.Client) (err error) {
-			status, err = getFederation(ctx, c, *group)
+			status, err = c.Federation.GetFederation(ctx, &pb.GetFederationRequest{Group: *group})
 			return err
 		})
 		switch {

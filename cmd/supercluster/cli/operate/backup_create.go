@@ -21,7 +21,6 @@ import (
 	"supercluster/node/config"
 	"supercluster/region"
 	"supercluster/region/archive"
-	"supercluster/region/backup"
 	"supercluster/region/state"
 )
 
@@ -101,7 +100,7 @@ func backupCreateCommand(a *cli.App) *cobra.Command {
 			req := &pb.BackupRequest{Local: local, Group: *group, Plaintext: *plaintext || len(*keys) > 0} // recipients are applied here
 			if err := save(serverBackup(c, req, silence)); err != nil {
 				if local && fault.Is(err, fault.Unavailable) {
-					a.Remark("if the node was started without a quorum or runs an older version, stop it and add --data-dir")
+					a.Remark("if the node was started without a quorum, stop it and add --data-dir")
 				}
 				return err
 			}
@@ -162,27 +161,14 @@ func serverBackup(c *cli.Client, req *pb.BackupRequest, silence time.Duration) b
 		silent := fault.New(fault.Deadline, "the server sent no data for %v", silence).
 			WithHint("increase --timeout; a region without a quorum requires --level local")
 		chunks := &chunkReader{stream: stream, silence: silence, giveUp: func() { cancel(silent) }}
-		var whole io.Reader = chunks
-		if _, err = chunks.Read(nil); err == nil && req.GetGroup() && chunks.fileKey == nil { // the first message has the key
-			whole, err = expectGroup(chunks)
-		}
-		if err == nil {
-			err = read(whole, chunks.fileKey)
+		if _, err = chunks.Read(nil); err == nil { // the first message has the key
+			err = read(chunks, chunks.fileKey)
 		}
 		if err != nil && errors.Is(context.Cause(ctx), silent) {
 			return silent
 		}
 		return err
 	}
-}
-
-// expectGroup fails unless a backup is of a group. An earlier release ignores the request for one.
-func expectGroup(r io.Reader) (io.Reader, error) {
-	h, r, err := backup.PeekHeader(r)
-	if err == nil && !backup.OfGroup(h.Region, h.RegionID) {
-		err = fault.New(fault.Unsupported, "the server runs a release that has no groups")
-	}
-	return r, err
 }
 
 // stoppedNodeBackup reads a data directory.

@@ -104,7 +104,7 @@ func (p *pruner) storedEntry(ctx context.Context, ref registry.Ref, several int)
 		return registry.Item{}, nil
 	}
 	x, err := p.currentItem(ctx, ref)
-	if fault.Is(err, fault.Denied) || fault.Is(err, fault.Unsupported) || fault.Is(err, fault.Invalid) {
+	if fault.Is(err, fault.Denied) || fault.Is(err, fault.Invalid) {
 		return x, nil
 	}
 	return x, err

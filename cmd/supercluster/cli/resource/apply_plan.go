@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/document"
@@ -39,26 +38,34 @@ func (r *applyRun) plan(ctx context.Context, all []applied) ([]applyStep, error)
 	var steps []applyStep
 	for _, part := range parts {
 		more, err := r.check(ctx, part, &found)
-		if err == nil {
-			steps = append(steps, more...)
-			continue
-		}
-		x, err := documentOf(part.documents, err)
-		e, _ := fault.As(err)
-		// A role may allow only some of the documents, and writing them one by one would apply a part.
-		cannot := unknownMethod(err) || fault.Is(err, fault.Denied) && e.Field == "" && !r.c.HasToken
-		if !cannot {
+		if err != nil {
+			x, err := documentOf(part.documents, err)
 			return nil, r.stopped(err, x)
 		}
-		return r.planWithoutServer(ctx, all)
+		steps = append(steps, more...)
 	}
 	if len(parts) > 1 && len(found.texts) == 0 {
-		found = rehearse(nil, all) // the server has not seen all documents together
+		found = rehearse(all) // the server has not seen all documents together
 	}
 	for _, denial := range found.denials {
 		r.a.Remark("warning: %s", denial)
 	}
 	return steps, r.rejected(found)
+}
+
+// rehearse validates documents against each other.
+func rehearse(all []applied) (found problems) {
+	draft := registry.NewDraft(registry.Empty(""), true, registry.Write{})
+	for i := range all {
+		// Only a server can encrypt the secrets of certificates and webhooks.
+		if x := all[i].Item(); x.Transactional() && x.Kind != record.KindCertificate && x.Kind != record.KindWebhook {
+			draft.AddNamespace(x.NamespaceKey)
+			if _, _, err := draft.Put(x); err != nil {
+				found.add(&all[i], err, false)
+			}
+		}
+	}
+	return found
 }
 
 // checkPart is the documents of one call. The first few repeat documents of earlier calls that the
@@ -126,7 +133,7 @@ func (r *applyRun) check(ctx context.Context, part checkPart, found *problems) (
 	noteTakeover(part.documents)
 	var steps []applyStep
 	for _, s := range resp.GetSteps() {
-		step := applyStep{transaction: s.GetTransaction(), await: s.GetAwait(), checked: true}
+		step := applyStep{transaction: s.GetTransaction(), await: s.GetAwait()}
 		for _, i := range s.GetDocuments() {
 			if int(i) >= part.repeated && int(i) < len(part.documents) {
 				step.documents = append(step.documents, part.documents[i])
@@ -177,13 +184,6 @@ func (r *applyRun) rejected(p problems) error {
 		p.texts[len(p.texts)-1] += fmt.Sprintf("; %d of %d documents were written", len(r.results), len(r.all))
 	}
 	return fault.List(p.kind, p.texts)
-}
-
-// unknownMethod reports whether a server is too old for a call.
-func unknownMethod(err error) bool {
-	e, ok := fault.As(err)
-	// The servers add details to their own errors, and the gRPC library does not.
-	return ok && e.Kind == fault.Unsupported && len(grpcstatus.Convert(e.Err).Details()) == 0
 }
 
 var documentField = regexp.MustCompile(`^documents\[([0-9]+)\]\.?`)

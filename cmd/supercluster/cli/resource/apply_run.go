@@ -26,8 +26,6 @@ type applyRun struct {
 	// all are the documents in write order, and results those that were written.
 	all     []applied
 	results []applyResult
-	// position finds the last document of a kind and name in all; comesLater fills it.
-	position map[[2]string]int
 	// set is nil without --set.
 	set   *applySet
 	prune bool
@@ -78,8 +76,6 @@ type applyStep struct {
 	documents []*applied
 	// transaction: all documents go in one call. await: see ApplyStep of the API.
 	transaction, await bool
-	// checked: the server has given the warnings of the documents already.
-	checked bool
 }
 
 func (r *applyRun) apply(ctx context.Context, entries []docfile.Entry) error {
@@ -175,7 +171,7 @@ func (r *applyRun) run(ctx context.Context, steps []applyStep) error {
 			for _, x := range step.documents {
 				r.report(x, resultDry, nil)
 			}
-		case placed && step.checked && first.Item().Transactional():
+		case placed && first.Item().Transactional():
 			rest, err := r.plan(ctx, r.all[len(r.results):])
 			if err != nil {
 				return err
@@ -194,14 +190,12 @@ func (r *applyRun) run(ctx context.Context, steps []applyStep) error {
 func (r *applyRun) write(ctx context.Context, step applyStep) error {
 	if step.transaction {
 		header, err := r.writeTogether(ctx, step.documents)
-		if !unknownMethod(err) { // the call may have reached an older node than the check
-			return cmp.Or(err, r.await(ctx, step, header))
-		}
+		return cmp.Or(err, r.await(ctx, step, header))
 	}
 	var header *pb.WriteHeader
 	for _, x := range step.documents {
 		var err error
-		if header, err = r.writeOne(ctx, x, step.checked); err != nil {
+		if header, err = r.writeOne(ctx, x); err != nil {
 			return r.stopped(err, x)
 		}
 	}
@@ -219,8 +213,6 @@ func (r *applyRun) writeTogether(ctx context.Context, all []*applied) (*pb.Write
 	req.Options, req.AtOnce = options, r.c.AtOnce
 	resp, err := r.c.Resources.ApplyResources(ctx, req)
 	switch {
-	case unknownMethod(err):
-		return nil, err
 	case fault.Is(err, fault.OutcomeUnknown) && len(all) > 1:
 		e, _ := fault.As(r.c.WithRetryHint(err))
 		err = e.WithHint("%s; the %d documents form one transaction, so either all or none are written", e.Hint, len(all))
@@ -240,7 +232,7 @@ func (r *applyRun) writeTogether(ctx context.Context, all []*applied) (*pb.Write
 }
 
 // writeOne writes a document with the call of its kind.
-func (r *applyRun) writeOne(ctx context.Context, x *applied, checked bool) (*pb.WriteHeader, error) {
+func (r *applyRun) writeOne(ctx context.Context, x *applied) (*pb.WriteHeader, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 	defer cancel()
 	options, err := r.c.PartOptions(ctx, r.message, x.Message)
@@ -256,9 +248,9 @@ func (r *applyRun) writeOne(ctx context.Context, x *applied, checked bool) (*pb.
 	if err != nil {
 		return nil, r.c.WithRetryHint(err)
 	}
-	if warned, ok := resp.(interface{ GetWarnings() []string }); ok && !(checked && x.Item().Transactional()) {
+	if warned, ok := resp.(interface{ GetWarnings() []string }); ok && !x.Item().Transactional() {
 		x.Warnings = append(x.Warnings, slices.DeleteFunc(warned.GetWarnings(), func(w string) bool {
-			return r.comesLater(w) || slices.Contains(x.Warnings, w)
+			return slices.Contains(x.Warnings, w)
 		})...)
 	}
 	if staged, ok := resp.(interface{ GetRollingOut() bool }); ok && staged.GetRollingOut() {
@@ -334,10 +326,6 @@ func stopped(err error, done, all int, x applied) error {
 	e, ok := fault.As(err)
 	if !ok {
 		return err
-	}
-	if e.Field == "resource.value" && x.Kind.Row().Since > record.LevelKinds { // an older server drops what it does not know
-		e = fault.Wrap(fault.Unsupported, err, "the server runs a version that does not support the kind %s", x.Kind.Name()).
-			WithHint("upgrade the region first")
 	}
 	hint := fmt.Sprintf("%s:%d, %s %s; %d of %d documents were written", x.File, x.Line, x.Kind.Name(), x.Name, done, all)
 	if e.Hint != "" {

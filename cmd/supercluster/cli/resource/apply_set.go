@@ -142,9 +142,6 @@ func (r *applyRun) runSet(ctx context.Context, steps []applyStep) (err error) {
 	} else {
 		err = r.set.start(ctx)
 	}
-	if unknownMethod(err) {
-		return fault.New(fault.Unsupported, "the server runs a version that does not support --set").WithHint("upgrade the region first; nothing was written")
-	}
 	if err != nil {
 		return addHint(err, "--tenant and --namespace select the set "+r.set.path()+"; nothing was written")
 	}

@@ -85,12 +85,10 @@ func (r *applyRun) checkSurvival(ctx context.Context, x *applied, wanted *pb.Nam
 		return nil
 	}
 	x.survival = wanted
-	// For a new namespace, the call only shows whether the server has it and the caller may use it.
+	// For a new namespace, the call only shows whether the caller may use it.
 	req := r.survivalRequest(x)
 	plan, failed := pb.NewMoveServiceClient(r.c.Conn).SetSurvival(ctx, req)
 	switch {
-	case unknownMethod(failed):
-		return fault.New(fault.Unsupported, "the server runs a version that does not support `survive`").WithHint("upgrade the region first")
 	case err != nil && fault.Is(failed, fault.NotFound):
 		return nil
 	case failed != nil:

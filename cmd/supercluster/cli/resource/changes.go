@@ -125,8 +125,8 @@ func applyAbout(ctx context.Context, c *cli.Client, x applied, o *pb.WriteOption
 		return "exists", nil
 	}
 	r, err := storedResource(ctx, c, x)
-	// An older server has one description for ever. A caller who cannot read a namespace cannot change its settings.
-	if fault.Is(err, fault.Unsupported) || bare && fault.Is(err, fault.Denied) {
+	// A caller who cannot read a namespace cannot change its settings.
+	if bare && fault.Is(err, fault.Denied) {
 		return "exists", nil
 	}
 	if err != nil {

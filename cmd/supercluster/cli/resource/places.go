@@ -80,7 +80,7 @@ func missingNamespace(ctx context.Context, a *cli.App, c *cli.Client, k registry
 	if e, ok := fault.As(err); ok && e.Kind == fault.NotFound {
 		return strings.TrimPrefix(e.Text(), e.Field+": "), nil
 	}
-	if fault.Is(err, fault.Denied) || fault.Is(err, fault.Unsupported) {
+	if fault.Is(err, fault.Denied) {
 		return "", nil
 	}
 	return "", err

@@ -34,7 +34,6 @@ func (r *applyRun) claimBackends(ctx context.Context, all []applied) ([]applied,
 			}
 			r.backends[service], stored.wanted = stored, x.Message.(*pb.Service)
 			found.addIfAny(x, r.claimService(ctx, stored))
-			found.addIfAny(x, r.checkTLSLevel(ctx, x.Message.(*pb.Service)))
 			continue
 		}
 		ref, wanted := x.Item().Ref, x.Message.(*pb.Instance)
@@ -74,21 +73,6 @@ func (r *applyRun) claimService(ctx context.Context, s *storedBackends) error {
 			return fault.New(fault.Exists, "the service %q has the instance %q, which was not created for this route", s.ref.Name, in.GetId()).
 				WithHint(hint, s.ref.Name)
 		}
-	}
-	return nil
-}
-
-// checkTLSLevel rejects several https:// hosts in a region whose servers would verify them all against one name.
-func (r *applyRun) checkTLSLevel(ctx context.Context, s *pb.Service) error {
-	if s.GetTls() == nil || s.GetTls().GetName() != "" && registry.TLSAddresses(s) == "" {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
-	defer cancel()
-	status, _ := r.c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{}) // without a response, the write fails too
-	if level := status.GetFeatureLevel(); level != 0 && level < record.LevelSurvival {
-		return fault.New(fault.Unsupported, "https:// backends with different hosts require feature level %d", record.LevelSurvival).
-			WithHint("upgrade the region, or write a service with `tls.name` and its instances")
 	}
 	return nil
 }
@@ -157,7 +141,7 @@ func (r *applyRun) warnOfBackends(ctx context.Context, all []applied, notes map[
 	}
 }
 
-// isFederated is false if the caller may not find out. Servers after release 0.4.0 tell any caller; see noteTakeover.
+// isFederated is false if the caller may not find out. The server's check tells any caller; see noteTakeover.
 func (r *applyRun) isFederated(ctx context.Context, in registry.NamespaceKey) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
 	defer cancel()

@@ -40,28 +40,9 @@ func (r *applyRun) handOver(ctx context.Context, all []applied) []applied {
 		}
 		if len(instances) > 0 && len(instances[0].GetChecks()) > 0 {
 			presume(instances, r.formerBackends(ctx, x.Item(), stored), serving)
-			if !serving && stored.needsPresumption(instances) && r.isBelowLevel(ctx, record.LevelSurvival) {
-				r.a.Warn(x.Kind.Name(), x.Name, []string{"its requests fail with 503 until the first result of the check, " +
-					"because keeping backends in service during this edit requires feature level 8"})
-			}
 		}
 	}
 	return all
-}
-
-// needsPresumption reports whether only instances whose checks start again are left to serve.
-func (s *storedBackends) needsPresumption(instances []*pb.Instance) bool {
-	passing := slices.DeleteFunc(slices.Clone(instances), func(in *pb.Instance) bool { return in.GetHealth() != pb.Health_HEALTH_PASSING })
-	return len(passing) > 0 &&
-		!slices.ContainsFunc(passing, func(in *pb.Instance) bool { return slices.Equal(backendText(in), backendText(s.instance(in.GetId()))) })
-}
-
-// isBelowLevel is false if the region does not respond, since the write then fails too.
-func (r *applyRun) isBelowLevel(ctx context.Context, level uint32) bool {
-	ctx, cancel := context.WithTimeout(ctx, r.a.Flags.Timeout)
-	defer cancel()
-	status, _ := r.c.Cluster.GetStatus(ctx, &pb.GetStatusRequest{})
-	return status.GetFeatureLevel() != 0 && status.GetFeatureLevel() < level
 }
 
 func isServing(in *pb.Instance) bool {

@@ -98,7 +98,7 @@ func (r *applyRun) findBackends(ctx context.Context, routes []registry.Ref) erro
 		}
 		stored, err := r.readBackends(ctx, service)
 		switch {
-		case fault.Is(err, fault.Denied), fault.Is(err, fault.Unsupported), fault.Is(err, fault.Invalid):
+		case fault.Is(err, fault.Denied), fault.Is(err, fault.Invalid):
 		case err != nil:
 			return err
 		case stored.isMarked() || slices.ContainsFunc(stored.local, func(in *pb.Instance) bool { return isMarked(in, route.Name) }):

@@ -57,11 +57,6 @@ See docs/guides/workload-identity.md.`,
 			if err != nil {
 				return err
 			}
-			if len(*regions) > 0 {
-				if err := cli.RequireSharedAccess(ctx, c, c.Tenant); err != nil {
-					return err
-				}
-			}
 			if binding != nil {
 				if err := c.CheckScope(ctx, binding.GetTenant()); err != nil {
 					return err

@@ -32,9 +32,6 @@ func listCredentials(ctx context.Context, a *cli.App, c *cli.Client) error {
 	if request.GetAllowedOnly() {
 		all, first, err = cli.ListAll(ctx, c.RBAC.ListTokens, request, (*pb.ListTokensResponse).GetTokens)
 	}
-	if err == nil && (len(all) == 0 || all[0].GetApi() == "") {
-		err = requireOtherAPIs(ctx, c)
-	}
 	if err != nil {
 		return err
 	}
@@ -42,19 +39,6 @@ func listCredentials(ctx context.Context, a *cli.App, c *cli.Client) error {
 		a.Remark("warning: the list has only the credentials that you may see: %s", fault.Visible(e.Message))
 	}
 	return cli.PrintList(a, all, func(t *cli.Table) { credentialTable(t, first.GetHeader().GetRegion(), all) })
-}
-
-// requireOtherAPIs fails if the server is from a release that ignores the fields `all` and `api`.
-func requireOtherAPIs(ctx context.Context, c *cli.Client) error {
-	_, err := c.RBAC.ListAccessObjects(ctx, &pb.ListAccessObjectsRequest{Tenant: c.Tenant, PageSize: 1, Read: c.Read})
-	switch {
-	case fault.Is(err, fault.Unsupported):
-		return fault.New(fault.Unsupported, "the server is too old to list or revoke the credentials of other APIs").
-			WithHint("upgrade it, or use `vault token`, `consul acl token` or `etcdctl user`")
-	case fault.Is(err, fault.Denied):
-		return nil
-	}
-	return err
 }
 
 func credentialTable(t *cli.Table, region string, tokens []*pb.Token) {
@@ -73,7 +57,7 @@ func credentialTable(t *cli.Table, region string, tokens []*pb.Token) {
 func revokeCredential(ctx context.Context, c *cli.Client, request *pb.RevokeTokenRequest) (r *pb.RevokeTokenResponse, err error) {
 	names := []string{request.GetName()}
 	switch {
-	case request.GetApi() == apiEtcd: // an older server would otherwise revoke a native token of that name
+	case request.GetApi() == apiEtcd:
 		names[0] = "user/" + request.GetName()
 	case request.GetApi() == apiConsul && rbac.IsUUID(request.GetName()): // a SecretID has the form of an AccessorID
 		names = slices.Insert(names, 0, rbac.AccessorFor(request.GetName()))
@@ -83,9 +67,6 @@ func revokeCredential(ctx context.Context, c *cli.Client, request *pb.RevokeToke
 		if r, err = c.RBAC.RevokeToken(ctx, request); !fault.Is(err, fault.NotFound) && !cli.IsReusedID(err) {
 			return r, err
 		}
-	}
-	if older := requireOtherAPIs(ctx, c); fault.Is(older, fault.Unsupported) {
-		return nil, older
 	}
 	return nil, err
 }

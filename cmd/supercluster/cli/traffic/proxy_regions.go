@@ -120,9 +120,6 @@ func askRegions(ctx context.Context, a *cli.App, regions []*listedRegion) {
 func (b *bootstrapFlags) setOtherRegions(regions []*listedRegion) {
 	b.envoy.OtherRegions = nil
 	for _, r := range regions {
-		if b.grpc && r.response != nil && !r.response.GetGuests() {
-			continue // it would not reject a gRPC client whose records it lacks
-		}
 		b.envoy.OtherRegions = append(b.envoy.OtherRegions, resources.RegionServers{Region: r.Region, Servers: b.knownServers(r)})
 	}
 }
@@ -146,14 +143,12 @@ func (b *bootstrapFlags) knownServers(r *listedRegion) []string {
 }
 
 func warnAboutRegions(a *cli.App, regions []*listedRegion) {
-	for n, r := range regions {
+	for _, r := range regions {
 		switch {
 		case r.err != nil && awaited(r.err) != "":
 			a.Remark("warning: region %s rejects the credential, and cannot serve the proxy with it: %s", r.Region, errtext.Of(r.err))
 		case r.err != nil:
 			a.Remark("warning: region %s is unreachable; the proxy will try its known addresses: %s", r.Region, errtext.Of(r.err))
-		case n > 0 && !r.response.GetGuests():
-			a.Remark("warning: region %s runs release 0.4.0 or earlier, and cannot serve the proxies of other regions", r.Region)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (r *unitReload) run(ctx context.Context) error {
 	}
 }
 
-// dialControl returns nil if the proxy has no control socket, as in release 0.4.0.
+// dialControl returns nil if the proxy has no control socket.
 func dialControl() *lineConn {
 	c, err := net.Dial("unix", controlPath())
 	if err != nil {

@@ -29,9 +29,6 @@ func (b *bootstrapFlags) checkSidecar(ctx context.Context, c *cli.Client, who pr
 	if err := checkMeshRegion(r); err != nil {
 		return nil, err
 	}
-	if o.Transparent && !r.GetTransparent() {
-		return nil, fault.New(fault.Unsupported, "the region does not support --transparent").WithHint("upgrade all servers of the region, and finish the upgrade")
-	}
 	if b.grpc {
 		return b.checkProxyless(ctx, c, who, r.GetRegion())
 	}
@@ -83,8 +80,6 @@ func checkMeshRegion(r *pb.MakeBootstrapResponse) error {
 	switch {
 	case r.GetMesh():
 		return nil
-	case r.GetMeshProblem() == "":
-		return fault.New(fault.Unsupported, "the server does not support the service mesh, which --service requires").WithHint("upgrade all servers of the region")
 	case fault.Received(problem).Reason == fault.AllSealed:
 		return fault.New(fault.Unavailable, "the region cannot issue workload identities: %s", r.GetMeshProblem())
 	default:

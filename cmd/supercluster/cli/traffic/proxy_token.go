@@ -55,9 +55,7 @@ func (b *bootstrapFlags) identity(ctx context.Context, a *cli.App, c *cli.Client
 		return who, err
 	}
 	self, err := pb.NewRBACServiceClient(c.Conn).WhoAmI(ctx, &pb.WhoAmIRequest{})
-	if fault.Is(err, fault.Unsupported) {
-		return who, nil // a server without tokens has ignored this one
-	} else if err != nil {
+	if err != nil {
 		return who, err
 	}
 	who.tenant = cmp.Or(who.tenant, self.GetTenant())
