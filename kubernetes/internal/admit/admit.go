@@ -30,8 +30,6 @@ type Injector struct {
 	Granted func(ctx context.Context, pod *corev1.Pod, service string) bool
 	// Taken reports whether a pod is known not to get the identity of a Service that selects it.
 	Taken func(ctx context.Context, pod *corev1.Pod, service string) bool
-	// Upgraded reports whether the region lets a pod be an instance of several services.
-	Upgraded func(ctx context.Context) (bool, error)
 }
 
 // Handle adds the sidecar to a new pod.
@@ -56,9 +54,7 @@ func (in *Injector) Handle(ctx context.Context, request admission.Request) admis
 	}
 	var warnings []string
 	if pod.Annotations[inject.ServiceAnnotation] == "" {
-		if service, warnings, err = in.advised(ctx, pod, selecting, service); err != nil {
-			return verdict(err)
-		}
+		service, warnings = in.identity(ctx, pod, selecting, service)
 	}
 	config, err := in.configFor(ctx, pod.Namespace)
 	if err != nil {
@@ -79,29 +75,11 @@ func (in *Injector) Handle(ctx context.Context, request admission.Request) admis
 // adviceTimeout is how long the injector waits for the region before it admits a pod without its advice.
 const adviceTimeout = 2 * time.Second
 
-// advised returns the service of a pod without the annotation, and warnings. Until the region is upgraded, only the
-// policies of that service protect the pod, so it must be the chosen Service.
-func (in *Injector) advised(ctx context.Context, pod *corev1.Pod, selecting []*corev1.Service, chosen string) (string, []string, error) {
-	advice, cancel := context.WithTimeout(ctx, adviceTimeout)
-	defer cancel()
-	upgraded, unknown := in.Upgraded(advice)
-	switch {
-	case upgraded:
-		service, warnings := in.identity(advice, pod, selecting, chosen)
-		return service, warnings, nil
-	case len(selecting) > 0 || unknown != nil:
-		return chosen, nil, inject.CheckChoice(selecting, chosen)
-	}
-	var list corev1.ServiceList
-	if err := in.Live.List(ctx, &list, kube.InNamespace(pod.Namespace)); err != nil {
-		return "", nil, fault.Wrap(fault.Unavailable, err, "cannot list the Services of the namespace")
-	}
-	return chosen, nil, inject.CheckEarlyPod(pod, list.Items)
-}
-
-// identity returns the service of a pod in an upgraded region. Unless a binding says otherwise, a pod with its own
+// identity returns the service of a pod without the annotation, and warnings. Unless a binding says otherwise, a pod with its own
 // ServiceAccount runs as that, so that no change to the Services takes it out of the intentions that name it.
 func (in *Injector) identity(ctx context.Context, pod *corev1.Pod, selecting []*corev1.Service, chosen string) (string, []string) {
+	ctx, cancel := context.WithTimeout(ctx, adviceTimeout)
+	defer cancel()
 	own := inject.OwnIdentity(inject.Account(pod))
 	if inject.Named(selecting, own) != nil {
 		return own, nil

@@ -66,8 +66,7 @@ func newInjector(services ...kube.Object) *Injector {
 		Granted: func(_ context.Context, pod *corev1.Pod, service string) bool {
 			return pod.Spec.ServiceAccountName == "bound" && (service == "web" || service == "replicas")
 		},
-		Taken:    func(_ context.Context, _ *corev1.Pod, service string) bool { return service == "taken" },
-		Upgraded: func(context.Context) (bool, error) { return true, nil },
+		Taken: func(_ context.Context, _ *corev1.Pod, service string) bool { return service == "taken" },
 	}
 }
 

@@ -37,28 +37,3 @@ func TestVerifyService(t *testing.T) {
 		}
 	}
 }
-
-func TestInject_BeforeTheUpgrade(t *testing.T) {
-	service := func(name, selector string) kube.Object {
-		return parse[corev1.Service](t, "{metadata: {namespace: shop, name: "+name+"}, spec: {selector: {"+selector+"}}}")
-	}
-	in := newInjector(service("web", "app: web"), service("all", "tier: t"), service("replicas", "tier: t, role: r"))
-	for _, c := range []struct {
-		labels, account string
-		unknown         error
-		want            string
-	}{
-		{"app: web", "other", nil, `--service=web"`},
-		{"tier: t, role: r", "default", nil, `--service=replicas"`},
-		{"app: web, tier: t", "web", nil, `--service=web"`},
-		{"app: web, tier: t", "other", nil, "would not protect it"},
-		{"app: web, tier: t", "other", errors.New("down"), "would not protect it"},
-		{"app: next", "web", nil, `--service=web"`},
-		{"app: next", "other", nil, "create its Service"},
-		{"app: next", "other", errors.New("down"), `--service=other"`},
-	} {
-		in.Upgraded = func(context.Context) (bool, error) { return false, c.unknown }
-		contains(t, admitted(t, in, "{metadata: {ownerReferences: [{name: a}], labels: {"+c.labels+"}}, spec: {serviceAccountName: "+c.account+
-			", containers: [{name: a, ports: [{containerPort: 1}]}]}}"), c.want)
-	}
-}

@@ -24,14 +24,13 @@ const OwnerKey = registry.ControllerMetadata
 
 // The reasons of events.
 const (
-	BindingRequired  = "BindingRequired"
-	NoService        = "NoService"
-	MultipleServices = "MultipleServices"
-	WrongService     = "WrongService"
-	NoSidecar        = "NoSidecar"
-	NotInMesh        = "NotInMesh"
-	InvalidPort      = "InvalidPort"
-	AssumedHTTP      = "AssumedHTTP"
+	BindingRequired = "BindingRequired"
+	NoService       = "NoService"
+	WrongService    = "WrongService"
+	NoSidecar       = "NoSidecar"
+	NotInMesh       = "NotInMesh"
+	InvalidPort     = "InvalidPort"
+	AssumedHTTP     = "AssumedHTTP"
 )
 
 // Namespace is the state of a Kubernetes namespace.
@@ -52,8 +51,6 @@ type Namespace struct {
 	ClaimOf func(service string) Claim
 	// HasBinding reports whether a pod has a binding of its own, and MayBind whether it can get one.
 	HasBinding, MayBind func(*corev1.Pod) bool
-	// SharesSidecars is set if the region supports those bindings, and several services for one sidecar.
-	SharesSidecars bool
 	// Leaving is set if the namespace has lost its label, so that new pods get no sidecar.
 	Leaving bool
 	// HasFrontend reports whether the region has the frontend of a Service.
@@ -198,7 +195,7 @@ func (b *builder) addGroup(group []*corev1.Service) {
 // canBeAlias reports whether the cluster IP of s can lead to the service of main, which has the same selector.
 func (b *builder) canBeAlias(s, main *corev1.Service) bool {
 	members := b.members[main.Name]
-	if !b.SharesSidecars || len(members) > 0 && len(b.members[s.Name]) == 0 {
+	if len(members) > 0 && len(b.members[s.Name]) == 0 {
 		return true // a service of its own would have no instances
 	}
 	// An instance has one readiness. The callers of a headless Service choose the pod, and ignore it.
@@ -268,7 +265,7 @@ func (b *builder) addAlias(s *corev1.Service, shared ports, members []member) {
 			all.add(p)
 		}
 	}
-	if len(all) == 0 || !b.SharesSidecars {
+	if len(all) == 0 {
 		return
 	}
 	members = slices.DeleteFunc(slices.Clone(members), func(m member) bool {

@@ -49,7 +49,7 @@ func (b *builder) addInstance(service string, m member, all ports, ready bool) {
 			in.Ports[p.name] = number
 		}
 	}
-	if in.Port == 0 && (len(in.Ports) == 0 || !b.SharesSidecars) {
+	if in.Port == 0 && len(in.Ports) == 0 {
 		b.Plan.Warn(pod, InvalidPort, "The pod is not registered, because it has no port named %s, which is the default port of %s", &all[0].target, service)
 		return
 	}
@@ -87,7 +87,7 @@ func (b *builder) markDefault(in *pb.Instance, pod *corev1.Pod, protocol pb.Prot
 // otherPorts returns the value of [intention.OtherPortsMetadata] for a pod that runs as a service.
 func (b *builder) otherPorts(service string, m member, all ports) string {
 	own := b.service(service)
-	if own == nil || !b.SharesSidecars {
+	if own == nil {
 		return ""
 	}
 	var numbers []string

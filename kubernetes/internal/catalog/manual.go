@@ -78,8 +78,6 @@ func (b *builder) adoptManual() {
 // obstacle says why the mesh cannot serve all endpoints of a Service, or returns nothing. pods are those with a sidecar.
 func (b *builder) obstacle(m *Manual, pods []*corev1.Pod) string {
 	switch {
-	case !b.SharesSidecars:
-		return "the upgrade of the region is not finished"
 	case len(pods) < len(m.endpoints):
 		return "some of its endpoints are not pods of this namespace with a sidecar"
 	case m.uneven:

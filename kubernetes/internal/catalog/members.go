@@ -66,9 +66,6 @@ func (b *builder) place(pod *corev1.Pod) {
 	for _, s := range selecting {
 		switch {
 		case s.Name == service || inject.CheckServiceName(s.Name) != nil:
-		case !b.SharesSidecars:
-			b.Plan.Warn(pod, MultipleServices, "The pod is an instance of %s only, although Service %s also selects it. "+
-				"Finish the upgrade of the region", service, s.Name)
 		case b.reaches(s.Name, pod):
 			b.members[s.Name] = append(b.members[s.Name], member{pod: pod, selecting: selecting, guest: true})
 		default:
@@ -94,7 +91,7 @@ func (b *builder) mayRunAs(pod *corev1.Pod, service string, selecting []*corev1.
 		selected := inject.Named(selecting, service) != nil || slices.Contains(inject.FirstSelectedBy(pod), service)
 		// A pod with its own account asks for another name only by annotation, or because a binding seemed to grant it.
 		intended := inject.Account(pod) == "default" || pod.Annotations[inject.ServiceAnnotation] == service
-		if !b.SharesSidecars || !selected || !intended || !b.MayBind(pod) {
+		if !selected || !intended || !b.MayBind(pod) {
 			return false
 		}
 	}

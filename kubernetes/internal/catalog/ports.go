@@ -74,7 +74,7 @@ func (b *builder) collectPorts(fronts []*corev1.Service, members []member) ports
 		}
 	}
 	all.passTLS(fronts, members)
-	if b.SharesSidecars && b.HasHTTPRules(fronts[0].Name) { // the service cannot have them, and their own Services do
+	if b.HasHTTPRules(fronts[0].Name) { // the service cannot have them, and their own Services do
 		return slices.DeleteFunc(all, func(p port) bool { return p.extra && p.protocol == pb.Protocol_PROTOCOL_TCP })
 	}
 	return all

@@ -198,38 +198,24 @@ func (r *reconciler) accountExists(ctx context.Context, namespace, name string) 
 	return slices.ContainsFunc(accounts.Items, func(a corev1.ServiceAccount) bool { return a.Name == name }), err
 }
 
-// isUpgraded reports whether the region lets a pod be an instance of several services. A feature level never falls.
-func (r *reconciler) isUpgraded(ctx context.Context) (bool, error) {
-	if r.upgraded.Load() {
-		return true, nil
-	}
-	status, err := r.region.cluster.GetStatus(ctx, &pb.GetStatusRequest{})
-	if status.GetFeatureLevel() >= record.LevelSurvival {
-		r.upgraded.Store(true)
-	}
-	return r.upgraded.Load(), err
-}
-
 // joins reports whether a running pod is known to become an instance of a Service that starts to select it.
 func (r *reconciler) joins(ctx context.Context, pod *corev1.Pod, service string) bool {
 	reached, known := r.reaches(ctx, pod, service)
-	return known && reached && r.upgraded.Load()
+	return known && reached
 }
 
 // staysOut reports whether a claim is known to keep a running pod out of a Service that starts to select it.
-// Before feature level 8, no pod joins a Service later, so a binding would not help.
 func (r *reconciler) staysOut(ctx context.Context, pod *corev1.Pod, service string) bool {
 	reached, known := r.reaches(ctx, pod, service)
-	return known && !reached && r.upgraded.Load()
+	return known && !reached
 }
 
-// reaches reports whether the claims to the name of a Service admit a running pod. It also reads the feature level.
+// reaches reports whether the claims to the name of a Service admit a running pod.
 func (r *reconciler) reaches(ctx context.Context, pod *corev1.Pod, service string) (reached, known bool) {
-	_, levelErr := r.isUpgraded(ctx)
 	claim, claimErr := r.currentClaim(ctx, pod.Namespace, service)
 	exists, accountErr := r.accountExists(ctx, pod.Namespace, service)
 	granted, grantErr := r.checkAssume(ctx, pod.Namespace, grant{inject.Account(pod), service})
-	if err := errors.Join(levelErr, claimErr, accountErr, ignore(fault.NotFound, grantErr)); err != nil {
+	if err := errors.Join(claimErr, accountErr, ignore(fault.NotFound, grantErr)); err != nil {
 		log.FromContext(ctx).Error(err, "cannot check the pods of a Service", "service", service)
 		return false, false
 	}
@@ -241,7 +227,6 @@ func (r *reconciler) reaches(ctx context.Context, pod *corev1.Pod, service strin
 
 // advise answers the questions that a plan has about identities. The first error is stored in failed.
 func (p *pass) advise(ctx context.Context, o *overview, c *contents, failed *error) {
-	c.SharesSidecars = o.sharesSidecars
 	c.MayAssume = func(account, service string) (allowed bool) {
 		if service == inject.OwnIdentity(account) && slices.Contains(c.accounts, account) {
 			return true

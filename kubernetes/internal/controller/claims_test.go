@@ -149,17 +149,3 @@ func testOptedOut(f *fixture) {
 	f.expect(defaultBinding, podBinding(pod), webService, webFrontend, webInstance,
 		"instance web/plain 127.0.1.2:8080 map[] sidecar=0 a PASSING")
 }
-
-// Until the region can register the pod for its second Service, that must not get a frontend.
-func testOldRegion(f *fixture) {
-	_, _, pod := f.web()
-	f.service("all", "192.0.2.2", "tier: t", httpPort)
-	f.update(pod, func() { pod.Labels["tier"] = "t" })
-	f.overview.Load().sharesSidecars = false
-	f.expectAtOnce(webBinding, webService, webFrontend, webInstance)
-	f.expectEvent("MultipleServices The pod is an instance of web only")
-	f.check(f.resync())
-	if got := f.records(); !slices.Contains(got, instanceLine("all", "web-1", "127.0.1.1", " as web")) {
-		f.t.Errorf("after the upgrade: %q", got)
-	}
-}

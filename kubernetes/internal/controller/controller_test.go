@@ -47,7 +47,7 @@ func TestController(t *testing.T) {
 		"partial-ports": testPartialPorts, "source-identity": testSourceIdentity, "headless-alias": testHeadlessAlias,
 		"other-ports": testOtherPorts, "leaving": testLeaving, "leaving-claimed": testLeavingClaimed,
 		"default-service": testDefaultService,
-		"odd-account":     testOddAccount, "opted-out": testOptedOut, "old-region": testOldRegion,
+		"odd-account":     testOddAccount, "opted-out": testOptedOut,
 		"endpoints": testEndpoints, "mesh-backend": testMeshBackend, "gateway-class": withGateways(testGatewayClass),
 		"gateway-programmed": withGateways(testProgrammed), "gateway-status": withGateways(testRouteStatus),
 		"gateway-restart": withGateways(testGatewayRestart), "gateway-foreign": withGateways(testForeignAccount),

@@ -26,7 +26,7 @@ func (f *fixture) expectIdentity(labels, account, want string) {
 	var request admission.Request
 	request.Namespace, request.Object.Raw = "shop", raw
 	injector := admit.Injector{
-		Config: f.Config, Cache: f.live, Live: f.live, Granted: f.nameIsGranted, Taken: f.nameIsTaken, Upgraded: f.isUpgraded,
+		Config: f.Config, Cache: f.live, Live: f.live, Granted: f.nameIsGranted, Taken: f.nameIsTaken,
 	}
 	patches, err := json.Marshal(injector.Handle(f.t.Context(), request).Patches)
 	f.check(err)
@@ -189,9 +189,9 @@ func testJoins(f *fixture) {
 		}
 	}
 	f.restart()
-	f.fail = failing[*pb.GetStatusRequest]
+	f.fail = failing[*pb.CheckAccessRequest]
 	if f.joins(f.t.Context(), pod, "free") {
-		f.t.Error("the pod joins although the feature level is unknown")
+		f.t.Error("the pod joins although its permissions are unknown")
 	}
 	if f.staysOut(f.t.Context(), pod, "account") {
 		f.t.Error("the pod cannot be relabelled while the region does not respond")

@@ -45,8 +45,6 @@ type reconciler struct {
 
 	// overview is nil until the issuer is known to belong to this cluster.
 	overview atomic.Pointer[overview]
-	// upgraded is set once the region has been seen with the feature level for catalog.Namespace.SharesSidecars.
-	upgraded atomic.Bool
 	// states has a *state for each namespace that is labelled or may have records.
 	states sync.Map
 	// demands is nil unless the controller runs gateways.

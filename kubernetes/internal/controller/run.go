@@ -97,7 +97,7 @@ func (r *reconciler) addWebhooks(manager ctrl.Manager, certificate *admit.Certif
 	server := manager.GetWebhookServer()
 	injector := &admit.Injector{
 		Config: r.Config, Cache: manager.GetCache(), Live: manager.GetAPIReader(), ServiceWait: time.Second,
-		Granted: r.nameIsGranted, Taken: r.nameIsTaken, Upgraded: r.isUpgraded,
+		Granted: r.nameIsGranted, Taken: r.nameIsTaken,
 	}
 	server.Register("/inject", &admission.Webhook{Handler: injector})
 	server.Register("/verify", &admission.Webhook{Handler: admission.HandlerFunc(admit.Verify)})

@@ -24,8 +24,6 @@ type overview struct {
 	// bound has the services that any binding names. The namespace is empty if the binding covers the tenant.
 	bound map[kube.ObjectKey]bool
 	names *boundNames
-	// sharesSidecars is set if the region has the feature level for catalog.Namespace.SharesSidecars.
-	sharesSidecars bool
 }
 
 // runSurveys maintains what belongs to no namespace, and finds the namespaces that need work although
@@ -62,10 +60,6 @@ func (r *reconciler) survey(ctx context.Context, full bool) ([]string, error) {
 	if err := r.region.ensure(ctx, &pb.GetResourceRequest{Kind: "tenant", Name: r.Tenant}, tenant); err != nil {
 		return nil, err
 	}
-	status, err := r.region.cluster.GetStatus(ctx, &pb.GetStatusRequest{})
-	if err != nil {
-		return nil, err
-	}
 	bindings, bound, err := r.readBindings(ctx)
 	if err != nil {
 		return nil, err
@@ -75,7 +69,7 @@ func (r *reconciler) survey(ctx context.Context, full bool) ([]string, error) {
 		return nil, err
 	}
 	o, names := r.summarize(bindings)
-	o.names, o.sharesSidecars = bound, status.GetFeatureLevel() >= record.LevelSurvival
+	o.names = bound
 	for i := range labelled.Items {
 		names = append(names, labelled.Items[i].Name)
 	}

@@ -61,8 +61,6 @@ type Controller struct {
 
 	// wake is nil if no Gateway controller runs.
 	wake func()
-	// upgraded is set once the region is known to support at_destination.
-	upgraded atomic.Bool
 
 	mu     sync.Mutex
 	groups map[unit]*group

@@ -381,15 +381,10 @@ func testSecrets(f *fixture) {
 	// The region must not contact a CA, so this part ends before the write.
 	o := &object{unit: unit{f.kind("TLSCertificate"), "shop"}, record: "acme"}
 	f.check(yaml.Unmarshal([]byte("{acme: {hosts: [a.example], accept_terms: true, external_account: {key_id: k, secret_name: eab}}}"), &o.spec))
-	var last, key string
-	f.upgraded.Store(false)
-	for _, change := range []string{"first", "second", "upgrade"} {
-		if change == "upgrade" {
-			f.check(f.prepareUnit(f.t.Context(), o.unit, f.groups[o.unit], []*object{o}))
-		} else {
-			key = base64.RawURLEncoding.EncodeToString([]byte(strings.Repeat(change, 8)))
-			f.secret("eab", kubekinds.ACMESecretType, map[string][]byte{"secret": []byte(key + "\n")})
-		}
+	var last string
+	for _, change := range []string{"first", "second"} {
+		key := base64.RawURLEncoding.EncodeToString([]byte(strings.Repeat(change, 8)))
+		f.secret("eab", kubekinds.ACMESecretType, map[string][]byte{"secret": []byte(key + "\n")})
 		d, err := f.documentOf(f.t.Context(), &group{secrets: map[string]secret{}}, &outcome{object: o})
 		if f.check(err); d.GetCertificate().GetAcme().GetExternalAccount().GetSecret() != key || d.Secrets == last {
 			f.t.Errorf("document %v with the version %q", d.Resource, d.Secrets)

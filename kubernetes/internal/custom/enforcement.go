@@ -24,25 +24,17 @@ const (
 	displaced = "Displaced"
 )
 
-// prepareUnit reads what the documents of policies and certificates depend on: the stored ones, and the feature level.
-func (c *Controller) prepareUnit(ctx context.Context, u unit, g *group, objects []*object) error {
-	needsLevel := u.Record == record.KindAccess || u.Record == record.KindCertificate
-	if !registry.IsTrafficKind(u.Record) && !needsLevel || len(objects) == 0 {
+// prepareUnit reads the stored policies and certificates, on which their documents depend.
+func prepareUnit(ctx context.Context, u unit, g *group, objects []*object) error {
+	if !registry.IsTrafficKind(u.Record) && u.Record != record.KindCertificate || len(objects) == 0 {
 		return nil
 	}
-	if err := g.records.Read(ctx); err != nil || !needsLevel || c.upgraded.Load() {
-		return err
-	}
-	status, err := pb.NewClusterServiceClient(c.Region).GetStatus(ctx, &pb.GetStatusRequest{})
-	if status.GetFeatureLevel() >= record.LevelSurvival {
-		c.upgraded.Store(true)
-	}
-	return err
+	return g.records.Read(ctx)
 }
 
 // atDestination returns the resource of a valid object. The pods of a Service enforce its access policy.
 func (c *Controller) atDestination(out *outcome, r *pb.Resource) *pb.Resource {
-	if r.GetAccess() == nil || !out.forService() || !c.upgraded.Load() {
+	if r.GetAccess() == nil || !out.forService() {
 		return r
 	}
 	r, out.atDestination = proto.CloneOf(r), true
@@ -128,9 +120,6 @@ func (c *Controller) checkEnforcement(ctx context.Context, out *outcome) error {
 			result = gatewayapi.Condition{Type: enforced, True: true, Reason: enforced}
 		}
 		out.mayChange = why != ""
-	case out.Record == record.KindAccess && out.forService():
-		result.Message = "not enforced at the destination until the upgrade of the region is finished. " + callersOnly
-		out.mayChange = true
 	}
 	out.enforcement = &result
 	return nil

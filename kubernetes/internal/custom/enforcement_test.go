@@ -32,14 +32,8 @@ func (f *fixture) expectEnforced(kind, name, want string) {
 }
 
 func testEnforced(f *fixture) {
-	f.oldRegion.Store(true)
 	f.unguarded.Store("the pod a has no sidecar")
 	f.accept("AccessPolicy", "p", forService+internal+"}")
-	f.expectEnforced("AccessPolicy", "p", "False CallersOnly: not enforced at the destination until the upgrade")
-	if f.stored("access", "p").GetAccess().GetAtDestination() {
-		f.t.Fatal("a region at feature level 7 would reject at_destination")
-	}
-	f.oldRegion.Store(false)
 	f.expectEnforced("AccessPolicy", "p", "False NoSidecar: not enforced at the destination, because the pod a has no sidecar")
 	f.expect("AccessPolicy", "p", "True Accepted: not enforced")
 	f.unguarded.Store("")

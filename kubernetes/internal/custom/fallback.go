@@ -22,19 +22,6 @@ const (
 	fallbackPending = "its restrictions are not in effect yet"
 )
 
-// reportedWithoutFallback reports whether the status calls the current spec invalid and mentions no fallback, as that of
-// release 0.4.0 does. Such an object has had no effect, and an upgrade must not give it one.
-func (c *Controller) reportedWithoutFallback(o *object) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	old := meta.FindStatusCondition(o.status.Conditions, accepted)
-	if old == nil || o.status.ObservedGeneration != o.generation || old.Reason != reasons[owned.Rejected] {
-		return false
-	}
-	mentions := func(text string) bool { return strings.Contains(old.Message, text) }
-	return !slices.ContainsFunc([]string{denyInEffect, meshInEffect, fallbackPending}, mentions)
-}
-
 // fallback returns the fallback of an object, or nil if it restricts nothing or its subject is invalid.
 func (c *Controller) fallback(o *object) *pb.Resource {
 	reduced := &object{unit: o.unit, name: o.name, record: o.record}
@@ -89,7 +76,7 @@ func (c *Controller) meshFallback(o *object, spec map[string]any) *pb.Resource {
 func (c *Controller) failClosed(ctx context.Context, g *group, documents []owned.Document, written []*outcome) error {
 	fallbacks, missing := map[*outcome]*pb.Resource{}, false
 	for i, out := range written {
-		if out.invalid == "" && out.State != owned.Rejected || out.Revision == 0 && c.reportedWithoutFallback(out.object) {
+		if out.invalid == "" && out.State != owned.Rejected {
 			continue
 		}
 		if r := c.fallback(out.object); r != nil {

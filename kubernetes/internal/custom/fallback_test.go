@@ -48,17 +48,12 @@ func testInvalidDeny(f *fixture) {
 
 const invalidDeny = "{source: web, destination: orders, action: deny, http: [{regex: '(?!a)'}]}"
 
+// A status that mentions no fallback does not prevent one.
 func testInvalidBeforeUpgrade(f *fixture) {
 	f.stop()
 	f.put(f.in("Intention"), "{apiVersion: supercluster.io/v1alpha1, kind: Intention, metadata: {namespace: shop, name: old}, spec: "+
 		invalidDeny+", status: {observedGeneration: 1, conditions: [{type: Accepted, status: 'False', reason: Invalid, message: bad}]}}")
 	f.start(0)
-	f.expect("Intention", "old", "False Invalid: http[0].regex")
-	f.restartQuietly("Intention")
-	if got := f.stored("intention", "old"); got != nil {
-		f.t.Fatalf("an intention that had no effect has the record %v", got)
-	}
-	f.apply("Intention", "old", "{source: web, destination: orders, action: deny, http: [{regex: '(?!b)'}]}")
 	f.expect("Intention", "old", denyInEffect)
 }
 

@@ -58,8 +58,6 @@ type fixture struct {
 	failures atomic.Int64
 	// unguarded is the result of Config.Unguarded.
 	unguarded atomic.Value
-	// oldRegion makes the region report the feature level of release 0.4.0.
-	oldRegion atomic.Bool
 }
 
 func newFixture(t *testing.T, conn grpc.ClientConnInterface, tenant string) *fixture {
@@ -128,10 +126,6 @@ func (f *fixture) Invoke(ctx context.Context, method string, request, reply any,
 	write := ok && w.GetOptions() != nil
 	if f.regionDown.Load() || write && f.homeDown.Load() {
 		return fault.New(fault.Unavailable, "the region is down")
-	}
-	if status, ok := reply.(*pb.GetStatusResponse); ok && f.oldRegion.Load() {
-		status.FeatureLevel = record.LevelRecovery
-		return nil
 	}
 	if write {
 		f.writes.Add(1)

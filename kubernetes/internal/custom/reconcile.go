@@ -106,7 +106,7 @@ func (c *Controller) current(ctx context.Context, u unit) (g *group, objects []*
 func (c *Controller) apply(ctx context.Context, u unit, g *group, objects []*object) (outcomes []*outcome, _ owned.Report, err error) {
 	var documents []owned.Document
 	var written []*outcome
-	readErr := c.prepareUnit(ctx, u, g, objects)
+	readErr := prepareUnit(ctx, u, g, objects)
 	taken, holding := map[string]*object{}, holders(g, objects)
 	for _, o := range objects {
 		out := &outcome{object: o}
@@ -165,7 +165,7 @@ func (c *Controller) documentOf(ctx context.Context, g *group, out *outcome) (d 
 		if err == nil {
 			p = c.prepare(out.object, spec)
 		}
-		if spec["acme"] != nil && c.upgraded.Load() {
+		if spec["acme"] != nil {
 			d.Secrets += offLoopback
 		}
 	}

@@ -24,8 +24,8 @@ import (
 // needs no permission to list them.
 const secretAge = owned.Interval / 2
 
-// offLoopback extends the version of ACME secrets at feature level 8. Servers of that level keep the controller's certificates
-// off their loopback interface when they store them, so those that older servers have stored must be written again.
+// offLoopback extends the version of ACME secrets. Servers keep the controller's certificates off their loopback interface when
+// they store them. A certificate whose version lacks the suffix may be stored without that restriction, and is written again.
 const offLoopback = "+8"
 
 var secrets = corev1.SchemeGroupVersion.WithResource("secrets")

@@ -10,15 +10,12 @@ import (
 	"slices"
 )
 
-// raiseLevel is a flag for a new region. With upgrade.finish: manual, it would stay at a level at which nobody can join.
-const raiseLevel = "--upgrade-finish=auto"
-
 // errRestore marks a failed restore. The container exits with it, so that Kubernetes shows it and backs off.
 var errRestore = errors.New("cannot restore the backup")
 
 // prepare readies the volume and the configuration file, and returns further flags for the server. It can be repeated
 // after an error or a crash at any point.
-func (s *supervisor) prepare(ctx context.Context) (flags []string, err error) {
+func (s *supervisor) prepare(ctx context.Context) ([]string, error) {
 	id, err := s.volume.identity()
 	if err == nil {
 		err = s.writeConfig(s.file)
@@ -34,11 +31,8 @@ func (s *supervisor) prepare(ctx context.Context) (flags []string, err error) {
 		err = s.saveForRecovery(ctx, id)
 	case rebuilder == "" && !id.Removed:
 		members := slices.AppendSeq(podNames(s.release, minVoters), maps.Keys(id.Founders))
-		if len(id.Founders) == 1 && id.Roster.Origin == 1 && id.Roster.Version == 0 {
-			flags = []string{raiseLevel}
-		}
 		s.warn("cannot clean up the volume", s.volume.markUsed())
-		return flags, s.writeConfig(s.file, members...)
+		return nil, s.writeConfig(s.file, members...)
 	case s.anyServer(ctx) == "":
 		err = errors.New("this volume belongs to a former member, and will join again when the region has a leader")
 	}
@@ -68,7 +62,7 @@ func (s *supervisor) prepareEmpty(ctx context.Context) (flags []string, err erro
 		return nil, s.restoreFrom(ctx, s.restore...)
 	}
 	s.log.Info("creating the region")
-	return []string{"--bootstrap", raiseLevel}, nil
+	return []string{"--bootstrap"}, nil
 }
 
 // restoreFrom restores a region whose only member is this pod.
