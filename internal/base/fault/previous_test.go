@@ -18,6 +18,7 @@ func TestReceived(t *testing.T) {
 		{Conflict, "the request ID was already used for another operation", RequestIDReused, nil},
 		{IdempotencyExpired, "the request ID was already used, but this node lacks the key to compare the two requests", "", nil},
 		{Conflict, `namespace "a" is not empty`, NotEmpty, nil},
+		{Invalid, "path is already in use at secret/", PathInUse, Details{"path": "secret/"}},
 		{Invalid, `already has the access policy "old"`, Taken, Details{"name": "old"}},
 		{Invalid, `is already a key of consumer "c"`, Taken, Details{"name": "c"}},
 		{Conflict, "the target already has the policy old, which stays in effect until it is deleted", Taken, Details{"name": "old"}},

@@ -1,5 +1,7 @@
 package fault
 
+import "fmt"
+
 // Reason is a stable code that tells errors of one kind, or warnings, apart. Programs branch on it, never on a message.
 // Codes travel on the wire, so none is ever renamed or given another meaning.
 type Reason string
@@ -28,12 +30,15 @@ const (
 	TLSFailed         Reason = "tls-failed"
 	PlaintextRejected Reason = "plaintext-rejected"
 	MisspelledFlag    Reason = "misspelled-flag"
+	PathInUse         Reason = "path-in-use"
+	CopyTooOld        Reason = "copy-too-old"
 
 	RouteShadowed       Reason = "route-shadowed"
 	RouteOverlap        Reason = "route-overlap"
 	PolicyBypassed      Reason = "policy-bypassed"
 	PolicyWithoutTarget Reason = "policy-without-target"
 	LocalBackends       Reason = "local-backends"
+	OtherClients        Reason = "other-clients"
 )
 
 // ReasonDoc is a row of the error reference.
@@ -65,12 +70,15 @@ func Reasons() []ReasonDoc {
 		{TLSFailed, false, "The client's TLS handshake with the server failed."},
 		{PlaintextRejected, false, "The client connected without TLS to a port that expects TLS or another protocol."},
 		{MisspelledFlag, false, "A command does not have the flag, but has one with a similar name."},
+		{PathInUse, false, "The path of a new Vault mount overlaps with that of the mount at `path`."},
+		{CopyTooOld, false, "This region's copy of the records of `region` is too old for a bounded read. `age` is in seconds, if it is known."},
 
 		{RouteShadowed, true, "The route never matches. `route` receives its requests."},
 		{RouteOverlap, true, "The route and `route` match some of the same requests."},
 		{PolicyBypassed, true, "The route takes over requests from `route`, and a policy of that route does not apply to them."},
 		{PolicyWithoutTarget, true, "The target of a policy was deleted. `kind` and `name` identify the policy."},
 		{LocalBackends, true, "The route is federated, but its backends are registered only in this region."},
+		{OtherClients, true, "The warning concerns only Envoy, or gRPC clients without a proxy. The built-in proxy is not affected."},
 	}
 }
 
@@ -79,6 +87,12 @@ func (e *Error) WithReason(reason Reason, details Details) *Error {
 	c := *e
 	c.Reason, c.Details = reason, details
 	return &c
+}
+
+// Deny returns the error for a caller who lacks a permission.
+func Deny(caller, format string, args ...any) *Error {
+	return New(Denied, "permission denied for %q: %s", caller, fmt.Sprintf(format, args...)).
+		WithReason(MissingPermission, Details{"caller": caller})
 }
 
 // ReasonOf returns the reason of the first Error in a chain. It is empty if there is none.
@@ -102,6 +116,14 @@ func Warnings(lists ...[]string) (all []Warning) {
 		for _, text := range texts {
 			all = append(all, Warning{Text: text})
 		}
+	}
+	return all
+}
+
+// WarningsFor returns texts as warnings that have the same reason.
+func WarningsFor(reason Reason, texts ...string) (all []Warning) {
+	for _, text := range texts {
+		all = append(all, Warning{Text: text, Reason: reason})
 	}
 	return all
 }
