@@ -3,15 +3,11 @@
 package server
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"runtime"
 	"testing"
 
-	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/region/regioninfo"
 )
 
 // Allocations stand for CPU time. Each login gets a warning, since its callback matches no route.

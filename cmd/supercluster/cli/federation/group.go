@@ -2,14 +2,12 @@ package federation
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/base/fault"
 )
 
 // describeGroup calls add with each heading and text that describe the group of the surviving namespaces.
