@@ -15,7 +15,6 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/inject"
-	"supercluster/region/record"
 )
 
 // boundNames has the service names that bindings of others grant. The namespace is empty if a binding covers the tenant.

@@ -13,7 +13,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/retry"
 	"supercluster/kubernetes/internal/inject"
-	"supercluster/region/record"
 )
 
 // fullSurveyEvery is how often a survey includes the registry's namespaces in which the controller has no binding.

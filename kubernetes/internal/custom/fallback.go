@@ -3,9 +3,6 @@ package custom
 import (
 	"context"
 	"slices"
-	"strings"
-
-	"k8s.io/apimachinery/pkg/api/meta"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/kubernetes/internal/owned"
