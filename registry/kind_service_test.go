@@ -51,7 +51,7 @@ func TestPutServiceOp_TLS(t *testing.T) {
 	}
 }
 
-// A definition that a home of the first release took has no defaults, and proxies verify certificates all the same.
+// An old stored definition has no defaults, and proxies verify certificates all the same.
 func TestView_TLSWithoutDefaults(t *testing.T) {
 	s := newStore(t)
 	op, _, err := PutServiceOp(s.view, &pb.Service{Name: "web"}, 0, Write{})

@@ -10,7 +10,7 @@ import (
 	"supercluster/waf/rules"
 )
 
-// These tests have the results of release 0.4.0 for inputs that other versions of Coraza or Go treat differently.
+// These tests fix the released results for inputs that other versions of Coraza or Go treat differently.
 
 func TestReleased_RulesLoadAndMatch(t *testing.T) {
 	const deny = `"id:1,phase:1,deny,status:403`
@@ -96,7 +96,7 @@ func TestReleased_ExtendedNamesOfParts(t *testing.T) {
 		{field(`name*=utf-8''pic; filename*=iso-8859-1''a.html`, "<script>alert(1)</script>") + end, 0},
 		{field(`name*=utf-8''q`, "a") + "--XbX", 400},
 		{field(`name*=utf-8''q`, "a") + plain, 400},
-		// Services differ in which name they read. Release 0.4.0 inspected only the extended one.
+		// Services differ in which name they read.
 		{field(`name="role"; name*=utf-8''other`, "admin") + end, 400},
 		{field(`name="q"; name*=utf-8''x`, sql) + end, 400},
 		{field(`name*=utf-8''a%0D%0A%0D%0Ab`, "a") + end, 400},

@@ -8,9 +8,7 @@ import (
 	"supercluster/xds/ir"
 )
 
-// RouteName returns the name of an Envoy's route configuration. There is one for each namespace and role. Servers of the
-// first release have one without the suffix, which contains the virtual hosts. Since the names differ, an Envoy that comes
-// from such a server keeps its routes until it has the new ones.
+// RouteName returns the name of an Envoy's route configuration. There is one for each namespace and role.
 func RouteName(role ir.Role, namespace string) string {
 	return string(role) + "." + namespace + ".hosts"
 }
