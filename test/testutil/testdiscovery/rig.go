@@ -36,7 +36,7 @@ type Rig struct {
 
 // New returns a Rig in which each secret has the value `secret-1`.
 func New(t *testing.T) *Rig {
-	r := &Rig{t: t, groups: map[string][]discovery.Endpoint{}, problems: map[string]string{}, secret: "secret-1\r\n"}
+	r := &Rig{t: t, groups: map[string][]discovery.Endpoint{}, problems: map[string]string{}, secret: "secret-1"}
 	r.listener = &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	t.Cleanup(func() { _ = r.listener.Close() })
 	return r
