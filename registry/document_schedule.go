@@ -13,8 +13,6 @@ import (
 type ItemHome struct {
 	// Region is the name of the home; empty for this region.
 	Region string
-	// OneByOne is set if the home cannot write several items in one transaction.
-	OneByOne bool
 }
 
 // ScheduleItems divides items into writes. Items with one home share a transaction if they fit. In
@@ -165,8 +163,8 @@ func (g *itemGroup) steps(items []Item) []*pb.ApplyStep {
 	var steps []*pb.ApplyStep
 	var used txnSize
 	for _, i := range g.items {
-		if used = used.with(items[i]); len(steps) == 0 || g.home.OneByOne || !used.fits() {
-			steps = append(steps, &pb.ApplyStep{Transaction: !g.home.OneByOne})
+		if used = used.with(items[i]); len(steps) == 0 || !used.fits() {
+			steps = append(steps, &pb.ApplyStep{Transaction: true})
 			used = txnSize{}.with(items[i])
 		}
 		last := steps[len(steps)-1]

@@ -12,7 +12,7 @@ import (
 // randomItems returns routes and policies in two namespaces and three homes.
 func randomItems(random *rand.Rand, n int) (items []Item, homes []ItemHome) {
 	namespace := func() string { return []string{"default", "shop"}[random.IntN(2)] }
-	regions := []string{"", "dc2", "old"}[:1+random.IntN(3)]
+	regions := []string{"", "dc2", "dc3"}[:1+random.IntN(3)]
 	for i := range n {
 		name, service := fmt.Sprint("n", i), fmt.Sprint("s", random.IntN(4))
 		target := []*pb.Target{
@@ -25,7 +25,7 @@ func randomItems(random *rand.Rand, n int) (items []Item, homes []ItemHome) {
 			x = ItemOf(record.KindRoute, &pb.Route{Namespace: namespace(), Name: name, Backends: []*pb.Backend{{Service: service, Namespace: namespace()}}})
 		}
 		region := regions[random.IntN(len(regions))]
-		items, homes = append(items, x), append(homes, ItemHome{Region: region, OneByOne: region == "old"})
+		items, homes = append(items, x), append(homes, ItemHome{Region: region})
 	}
 	return items, homes
 }
@@ -54,7 +54,7 @@ func TestScheduleItems_PoliciesPrecedeWhatTheyProtect(t *testing.T) {
 		for s, step := range steps {
 			var together []Item
 			for _, i := range step.GetDocuments() {
-				if _, twice := stepOf[int(i)]; twice || homes[i] != homes[step.GetDocuments()[0]] || step.GetTransaction() == homes[i].OneByOne {
+				if _, twice := stepOf[int(i)]; twice || homes[i] != homes[step.GetDocuments()[0]] || !step.GetTransaction() {
 					t.Fatalf("round %d: item %d does not belong in step %v", round, i, step)
 				}
 				stepOf[int(i)], together, oneHome = s, append(together, items[i]), oneHome && homes[i].Region == ""

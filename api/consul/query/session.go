@@ -67,7 +67,7 @@ func (q *Queries) sweep(ctx context.Context, v *registry.View, ns registry.Names
 				compare = append(compare, modifiedAt(s.session(x.Session), 0))
 			}
 			_, err = q.cfg.Core.Writes.Apply(ctx, record.Op{Type: record.OpTxn, Tenant: s.tenant, Txn: &record.Txn{
-				Shard: record.ShardData, Needs: record.LevelHardened,
+				Shard:   record.ShardData,
 				Compare: compare,
 				Then:    []record.TxnOp{{Type: record.TxnDelete, Key: s.query(x.ID)}},
 			}})

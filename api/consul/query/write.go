@@ -94,7 +94,7 @@ func (q *Queries) write(ctx context.Context, r *endpoint.Request, verb access.Ve
 			return failure(err)
 		}
 		origin := writes.Of(ctx, r.Caller, nil)
-		t.Shard, t.Needs, t.Writer, t.Trace = record.ShardData, record.LevelHardened, origin.Writer, origin.Trace
+		t.Shard, t.Writer, t.Trace = record.ShardData, origin.Writer, origin.Trace
 		op := record.Op{Type: record.OpTxn, Tenant: t.tenant, Txn: &t.Txn}
 		res, err := writes.Apply(ctx, op)
 		if err != nil {
