@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"time"
 
 	"supercluster/internal/base/fault"
 	"supercluster/region/backup"
@@ -173,7 +172,7 @@ func RestoreBackup(ctx context.Context, cfg RestoreConfig) (Restored, error) {
 	result := Restored{Content: whole, Replica: node.RestoreReplica(base, cfg.Members, cfg.Node)}
 	change := state.Restore{
 		At:     h.Time.UnixNano(),
-		Reason: fmt.Sprintf("restored from a backup of %s, revision %d", h.Time.Format(time.RFC3339), h.Revision),
+		Reason: record.RestoreFenceReason(h.Time, h.Revision),
 	}
 	cfg.say(fmt.Sprintf("restoring %d rows into %s", whole.Trailer.Rows, cfg.DataDir))
 	err = node.Restore(ctx, node.RestoreConfig{

@@ -91,10 +91,10 @@ func (g *Guard) skips(s state.HeadRelation) bool {
 func reason(s state.HeadRelation, h *record.FeedHead) string {
 	switch s {
 	case state.HeadAhead:
-		return fmt.Sprintf("a peer has sequence %d of channel %d, which this region signed but does not have", h.Position.Sequence, h.Channel)
+		return record.SelfFenceReason("sequence %d of channel %d, which this region signed but does not have", h.Position.Sequence, h.Channel)
 	case state.HeadDiffers:
-		return fmt.Sprintf("a peer has a different record at sequence %d of channel %d, signed by this region", h.Position.Sequence, h.Channel)
+		return record.SelfFenceReason("a different record at sequence %d of channel %d, signed by this region", h.Position.Sequence, h.Channel)
 	default:
-		return fmt.Sprintf("a peer has incarnation %d of this region, which is unknown here", h.Position.Incarnation)
+		return record.SelfFenceReason("incarnation %d of this region, which is unknown here", h.Position.Incarnation)
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -45,10 +43,8 @@ func (h *healing) beginLineage(fromBackup bool) error {
 	if !fromBackup {
 		return nil
 	}
-	// The restore has raised the revision, and other nodes may have written since. In all releases,
-	// region.RestoreBackup ends the reason of the fence with the revision of the backup.
-	_, number, _ := strings.Cut(h.row.Reason, ", revision ")
-	if revision, err := strconv.ParseUint(number, 10, 64); err == nil {
+	// The restore has raised the revision, and other nodes may have written since.
+	if revision, ok := h.row.RestoredRevision(); ok {
 		h.StartedData, h.Report.Revision = revision, revision
 	}
 	own.Revision = h.StartedData

@@ -106,8 +106,7 @@ func (h *healing) begin(r state.Reader) error {
 	if err := h.beginIsolation(r, start); err != nil {
 		return err
 	}
-	// The reason of every fence that a region sets itself starts with these words; see feed.Guard.
-	return h.beginLineage(start.fencedAt == h.row.FencedAt && !strings.HasPrefix(h.row.Reason, "a peer has "))
+	return h.beginLineage(start.fencedAt == h.row.FencedAt && !h.row.FencedItself())
 }
 
 // save stores the progress if it has changed. A full disk does not stop the healing, because the

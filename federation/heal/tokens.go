@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -106,7 +105,7 @@ func (h *healing) confirmTokens(ctx context.Context, s *survey, more bool) error
 
 // fencedByRestore is false for a fence that the region has set itself; see feed.Guard.
 func fencedByRestore(row *record.Federation) bool {
-	return row.Fence == record.FenceHealing && !strings.HasPrefix(row.Reason, "a peer has ")
+	return row.Fence == record.FenceHealing && !row.FencedItself()
 }
 
 // CheckToken rejects a token from before a restore until all peers have returned the revocations, or an

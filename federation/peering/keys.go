@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/binary"
-	"fmt"
 	"slices"
 	"time"
 
@@ -204,7 +203,8 @@ func (g *Registry) CheckFormerKeys(ctx context.Context, encoded []byte) error {
 	}); err != nil || !foreign || !signedByAny(keys, head.Signed(), head.Signature) {
 		return err
 	}
-	reason := fmt.Sprintf("a peer has sequence %d of channel %d, which is unknown here and was signed with a replaced key of this region", head.Position.Sequence, head.Channel)
+	reason := record.SelfFenceReason("sequence %d of channel %d, which is unknown here and was signed with a replaced key of this region",
+		head.Position.Sequence, head.Channel)
 	_, err := g.here.Propose(ctx, record.Op{Type: record.OpFence, SetFence: &record.SetFence{Fence: record.FenceClone, Proof: encoded, Reason: reason}})
 	if err == nil {
 		g.here.Log.Error("this region fenced itself", "fence", record.FenceClone, "reason", reason)
