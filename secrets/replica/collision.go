@@ -17,14 +17,9 @@ import (
 	"supercluster/secrets/store"
 )
 
-// A secret records the offers that it hides in the text of its problem.
-const (
-	hidesText       = "it hides the secret of the same name from region "
-	hiddenMountText = "; the hidden secret belongs to the Vault mount %q"
-	shadowedText    = "the Vault API serves the secret "
-	// collisionRemedy works because a mount uses its spare folder for a name that is taken.
-	collisionRemedy = "save the value of the visible secret, destroy it, and write it again through its own mount after the copy has arrived"
-)
+// collisionRemedy works because a mount uses its spare folder for a name that is taken.
+const collisionRemedy = "save the value of the visible secret, destroy it, " +
+	"and write it again through its own mount after the copy has arrived"
 
 // collisionTimeout is how long a read waits for a region to report a collision.
 const collisionTimeout = 500 * time.Millisecond
@@ -109,16 +104,11 @@ func hiddenInMount(v *registry.View, in registry.NamespaceKey, home [16]byte, m 
 		}
 		status := local.Message.GetStatus()
 		if hides(v, local.Message, home) && (name != m.GetName() || HidesMount(local.Message, m.GetVaultMount())) ||
-			status.GetHomeId() == hex.EncodeToString(home[:]) && strings.HasPrefix(status.GetReplicationProblem(), shadowedText) {
+			status.GetHomeId() == hex.EncodeToString(home[:]) && shadowed(local.Message) {
 			return true
 		}
 	}
 	return false
-}
-
-// HidesMount reports whether a secret hides a copy that belongs to another mount, which has the given path.
-func HidesMount(m *pb.Secret, mount string) bool {
-	return strings.Contains(m.GetStatus().GetReplicationProblem(), fmt.Sprintf(hiddenMountText, mount))
 }
 
 // Hides reports whether a secret hides one from a region.
@@ -126,9 +116,7 @@ func (r *Runner) Hides(m *pb.Secret, home [16]byte) bool { return hides(r.cfg.Vi
 
 func hides(v *registry.View, m *pb.Secret, home [16]byte) bool {
 	peer, known := v.RegionNamed(hex.EncodeToString(home[:]))
-	_, rest, _ := strings.Cut(m.GetStatus().GetReplicationProblem(), hidesText)
-	regions, _, _ := strings.Cut(rest, ";")
-	return known && strings.Contains(regions, fmt.Sprintf("%q", v.RegionLabel(peer.Alias, home)))
+	return known && hidesRegion(m, v.RegionLabel(peer.Alias, home))
 }
 
 // WithCollisions returns a secret with an error for each region that responds and reports that another secret

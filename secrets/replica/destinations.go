@@ -12,11 +12,6 @@ import (
 	"supercluster/registry"
 )
 
-const noKey = "the region has not published its key yet: it must be reachable, support secrets, be unsealed, " +
-	"link this tenant and federate this namespace"
-
-const notFederated = "is not federated: run `supercluster namespace federate` in both regions"
-
 // destination is one of the regions of a secret.
 type destination struct {
 	recipient
@@ -110,7 +105,7 @@ func (r *Runner) Warnings(v *registry.View, m *pb.Secret) (warnings []string) {
 	}
 	for i, status := range m.GetStatus().GetReplicas() {
 		reported := ""
-		if all[i].key == nil && status.GetError() == noKey { // the first write only asks for the key
+		if all[i].key == nil && awaitsKey(status.GetError()) { // the first write only asks for the key
 			reported = noKey
 		}
 		if why := cmp.Or(all[i].obstacle, reported); why != "" {

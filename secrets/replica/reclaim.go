@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,13 +11,6 @@ import (
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
 )
-
-// reclaimedNote starts the restore problem of a secret that was a copy in the backup.
-const reclaimedNote = "it became the home of the secret after the backup, and is the home again with the versions and settings of its old copy"
-
-func reclaimed(m *pb.Secret) bool {
-	return strings.Contains(m.GetStatus().GetRestoreProblem(), reclaimedNote)
-}
 
 // reclaim repeats a takeover or handover that a restore has undone, as the healed metadata record shows it.
 // The secret is then compared with its copies like any other. It returns errChanged if it has written the secret.

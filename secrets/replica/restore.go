@@ -100,7 +100,7 @@ func (s *sending) reconcileRegions(m *pb.Secret, metadata *pb.StoredSecretReplic
 		raw, _ := hex.DecodeString(r.GetRegionId()) // PinSecretRegions wrote it
 		copy(id[:], raw)
 		// The metadata record is written together with such a status.
-		named := r.GetVersion() > 0 || r.GetError() == noKey || s.fromBackup && !strings.Contains(r.GetError(), notFederated)
+		named := r.GetVersion() > 0 || awaitsKey(r.GetError()) || s.fromBackup && !awaitsFederation(r.GetError())
 		if !named || entryOf(metadata, id) != nil {
 			return false
 		}

@@ -362,7 +362,7 @@ func (t *term) log(ctx context.Context, ref registry.Ref, p problem, err error) 
 	level, args := slog.LevelWarn, []any{"tenant", ref.Tenant, "namespace", ref.Namespace, ref.Kind.Name(), ref.Name, "problem", p.text}
 	if err != nil {
 		args = append(args, "error", err)
-	} else if strings.HasSuffix(p.text, noKey) { // expected for the first secret that a region gets
+	} else if awaitsKey(p.text) { // expected for the first secret that a region gets
 		level = slog.LevelInfo
 	}
 	t.cfg.Log.Log(ctx, level, "a "+ref.Kind.Name()+" is not replicated", args...)
