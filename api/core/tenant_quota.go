@@ -1,7 +1,6 @@
 package core
 
 import (
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -216,17 +215,16 @@ func (q *TenantQuotas) open(tenant string, what record.Limit) (release func(), e
 // rejectedWrite counts a write that the region rejected because of a quota, and returns its error.
 func (q *TenantQuotas) rejectedWrite(op record.Op, res record.Result) error {
 	tenant, known := q.views.View().Policy().TenantName(op.Tenant)
-	for what := range record.LimitRequests {
-		if known && strings.HasPrefix(res.Detail, "max-"+what.String()+" ") {
-			l := q.lock(tenant)
-			l.rejected[what]++
-			l.mu.Unlock()
-			return fault.New(fault.Exhausted, "quota exceeded for tenant %q: %s", tenant, res.Detail).
-				WithReason(fault.QuotaExceeded, fault.Details{"limit": what.String()}).
-				WithHint("delete what is not needed, or %s", raiseHint(tenant, what)).WithRevision(res.Revision)
-		}
+	what, named := res.ExceededLimit()
+	if !known || !named {
+		return res.Fault(&op)
 	}
-	return res.Fault(&op)
+	l := q.lock(tenant)
+	l.rejected[what]++
+	l.mu.Unlock()
+	return fault.New(fault.Exhausted, "quota exceeded for tenant %q: %s", tenant, res.Detail).
+		WithReason(fault.QuotaExceeded, fault.Details{"limit": what.String()}).
+		WithHint("delete what is not needed, or %s", raiseHint(tenant, what)).WithRevision(res.Revision)
 }
 
 func raiseHint(tenant string, what record.Limit) string {

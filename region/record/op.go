@@ -341,7 +341,7 @@ type Result struct {
 	Duplicate bool
 	// Txn is set for transactions.
 	Txn *TxnResult
-	// ID is the numeric id of a created tenant or namespace.
+	// ID is the numeric id of a created tenant or namespace. With StatusQuota it identifies the limit; see ExceededLimit.
 	ID uint32
 	// Home is the home of the record, with StatusNotHome; zero for a duplicate, and for a home that moves.
 	Home [16]byte

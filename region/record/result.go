@@ -48,6 +48,14 @@ func appendResult(dst []byte, r *Result) []byte {
 	return dst
 }
 
+// SetExceededLimit notes the quota that has caused StatusQuota.
+func (r *Result) SetExceededLimit(l Limit) { r.ID = uint32(l) + 1 }
+
+// ExceededLimit returns the quota that has caused StatusQuota. A result from a node of release 0.5.0 does not have it.
+func (r *Result) ExceededLimit() (l Limit, known bool) {
+	return Limit(r.ID - 1), r.Status == StatusQuota && r.ID > 0 && r.ID <= uint32(LimitRequests)
+}
+
 // DecodeResults reads a result vector. Values point into b.
 func DecodeResults(b []byte) ([]Result, error) {
 	c := cursor{b: b}

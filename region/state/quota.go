@@ -266,6 +266,7 @@ func (m *machine) withinQuota(op *record.Op, r *record.Result) (bool, error) {
 
 func refuseQuota(r *record.Result, l record.Limit, limit, used, growth uint64) {
 	refuse(r, record.StatusQuota, "max-%s is %d, the usage is %d, and the write adds %d", l, limit, used, growth)
+	r.SetExceededLimit(l)
 }
 
 // startsDrain reports whether the plan only marks an instance for removal, which adds two bytes to
