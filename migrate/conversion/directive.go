@@ -43,7 +43,21 @@ type Directive struct {
 	Notes   []string `json:"notes,omitempty"`
 	// NeedsFile is set if the verdict is Manual only because a file is absent.
 	NeedsFile bool `json:"needs_file,omitempty"`
+
+	// differences has the Difference of the notes that have one.
+	differences map[string]Difference
 }
+
+// Difference identifies a difference in behaviour for code that treats it specially.
+type Difference int
+
+// The differences that have an identity.
+const (
+	// OwnServerHeader means that responses have the gateway's header `server`.
+	OwnServerHeader Difference = iota + 1
+	// OwnForwardedProto means that X-Forwarded-Proto is the scheme of the connection, unless a trusted peer has sent it.
+	OwnForwardedProto
+)
 
 // Note returns the notes as one text. Sentences are separated by a space, and phrases by a semicolon.
 func (d *Directive) Note() string {
@@ -70,6 +84,18 @@ func (d *Directive) NotNeeded(why string, args ...any) { d.judge(NotNeeded, fmt.
 
 // Differs records how the gateway behaves differently.
 func (d *Directive) Differs(how string, args ...any) { d.judge(Different, fmt.Sprintf(how, args...)) }
+
+// DiffersBy is Differs for a difference that has an identity.
+func (d *Directive) DiffersBy(which Difference, how string) {
+	if d.differences == nil {
+		d.differences = map[string]Difference{}
+	}
+	d.differences[how] = which
+	d.judge(Different, how)
+}
+
+// DifferenceOf returns the identity of one of the notes, or 0.
+func (d *Directive) DifferenceOf(note string) Difference { return d.differences[note] }
 
 // Manual records what the user has to do.
 func (d *Directive) Manual(what string, args ...any) {

@@ -279,7 +279,7 @@ func (r *request) addHeader(h *pb.HeaderChange, n *node, name string, v value) {
 	case !ok:
 		return
 	case name == "server":
-		n.Differs("The gateway sends only `server: supercluster`.")
+		n.DiffersBy(conversion.OwnServerHeader, "The gateway sends only `server: supercluster`.")
 		return
 	case name == "content-type" && answer != nil && !isTemplate && strings.Contains(s, "/"):
 		n.Differs("The response has only this content type. NGINX also sent the default type.")
@@ -314,7 +314,7 @@ func (r *request) moreHeaders(h *pb.HeaderChange, block *node) {
 		for _, header := range n.args {
 			name, s, _ := strings.Cut(header, ":")
 			if name = strings.ToLower(strings.TrimSpace(name)); name == "server" {
-				n.Differs("The gateway sends `server: supercluster`.")
+				n.DiffersBy(conversion.OwnServerHeader, "The gateway sends `server: supercluster`.")
 			} else if r.spend(20) && changeable(n, name) {
 				r.shapeWith(n)
 				setHeader(h, n, name, r.expand(n, strings.TrimSpace(s)))

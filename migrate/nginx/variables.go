@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/lazy"
+	"supercluster/migrate/conversion"
 )
 
 // A binding is the value of a variable that the configuration has set.
@@ -174,7 +175,8 @@ func (r *request) headerVariable(n *node, name, written string) (value, bool) {
 	case name == "http_x_request_id":
 		n.Differs("The gateway has already replaced X-Request-Id with an ID of its own.")
 	case name == "http_x_forwarded_proto":
-		n.Differs("The gateway sets X-Forwarded-Proto to the scheme of the connection, unless a trusted peer has sent it, so it is never empty.")
+		n.DiffersBy(conversion.OwnForwardedProto,
+			"The gateway sets X-Forwarded-Proto to the scheme of the connection, unless a trusted peer has sent it, so it is never empty.")
 	case strings.HasPrefix(name, "cookie_"):
 		return variable("cookie." + written[len("cookie_"):]), true
 	case strings.HasPrefix(name, "arg_"):

@@ -21,6 +21,8 @@ type Access struct {
 	Losses []Difference `json:"losses"`
 	// Unverified says what the comparison could not read.
 	Unverified []string `json:"unverified"`
+	// adapted has the entries of Unverified for settings of a login method that an import leaves as they are.
+	adapted []string
 	// Disabled is true if nobody can log in with the role here.
 	Disabled bool `json:"disabled"`
 }

@@ -106,7 +106,8 @@ func (im *importer) leaveMount(ctx context.Context, path string, cause error, en
 func (im *importer) enable(ctx context.Context, m *Mount) error {
 	if im.DryRun {
 		if strings.HasPrefix(m.Path, builtInMount) && !im.Verify && !im.builtInIsOff(ctx) {
-			return fault.New(fault.Invalid, "path is already in use at %s", builtInMount)
+			return fault.New(fault.Invalid, "path is already in use at %s", builtInMount).
+				WithReason(fault.PathInUse, fault.Details{"path": builtInMount})
 		}
 		im.taken[m.Path] = m.Folder == m.Path
 		return nil
@@ -127,7 +128,8 @@ func (im *importer) enable(ctx context.Context, m *Mount) error {
 
 // isInUse reports whether an error says that another mount has exactly this path.
 func isInUse(err error, path string) bool {
-	return strings.HasSuffix(textOf(err), "path is already in use at "+path)
+	e, ok := fault.As(err)
+	return ok && e.Reason == fault.PathInUse && e.Details["path"] == path
 }
 
 func textOf(err error) string {

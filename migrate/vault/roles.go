@@ -97,7 +97,8 @@ func (l *loginImporter) review(r *role) *Access {
 		case !r.isEnabled() || o.current == nil || write && !l.Verify || o.wanted != nil && o.wanted.agrees(o.current):
 		case o.wanted == nil || digest == o.wanted.digest() && !l.Verify:
 			// Vault's is not known, or an administrator has adapted it, for example to another address of the cluster.
-			a.Unverified = append(a.Unverified, o.path+adaptedHere)
+			text := o.path + " is not that of Vault"
+			a.Unverified, a.adapted = append(a.Unverified, text), append(a.adapted, text)
 		default:
 			login(o.path, o.wanted.looser(o.current))
 		}
@@ -105,12 +106,9 @@ func (l *loginImporter) review(r *role) *Access {
 	return a
 }
 
-// adaptedHere ends the entry of Access.Unverified for a setting of a login method that an import leaves as it is.
-const adaptedHere = " is not that of Vault"
-
 // checkVerified fails if a comparison could not read all that restricts a role, unless that is accepted or nothing is written.
 func (l *loginImporter) checkVerified(a *Access) error {
-	unread := slices.DeleteFunc(slices.Clone(a.Unverified), func(why string) bool { return strings.HasSuffix(why, adaptedHere) })
+	unread := slices.DeleteFunc(slices.Clone(a.Unverified), func(why string) bool { return slices.Contains(a.adapted, why) })
 	if len(unread) == 0 || l.Force || l.Verify {
 		return nil
 	}

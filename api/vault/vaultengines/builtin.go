@@ -37,7 +37,7 @@ func (s *Space) enableBuiltIn(ctx context.Context, m Mount) error {
 			return s.admit(&m)
 		}
 		if i := slices.IndexFunc(s.Mounts, (*Mount).insideBuiltIn); i >= 0 {
-			return fault.New(fault.Invalid, "path is already in use at %s", s.Mounts[i].Path)
+			return errPathInUse(s.Mounts[i].Path)
 		}
 		// As for lowering the version, rules about data/ and metadata/ would not deny the paths of native secrets.
 		if m.Version == 1 || s.Holds(&m, "", "") || s.Holds(&m, m.spareFolder(), "") {

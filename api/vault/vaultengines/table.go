@@ -138,7 +138,7 @@ func (t Table) admit(m *Mount) error {
 			continue
 		}
 		if strings.HasPrefix(m.Path, other.Path) || strings.HasPrefix(other.Path, m.Path) {
-			return fault.New(fault.Invalid, "path is already in use at %s", other.Path) // clients match this text
+			return errPathInUse(other.Path)
 		}
 		if m.overlaps(other) {
 			return fault.New(fault.Invalid, "the folder %q overlaps that of the mount %s", m.Folder, other.Path)
@@ -148,6 +148,11 @@ func (t Table) admit(m *Mount) error {
 		return fault.New(fault.Invalid, "the namespace has %d mounts, which is the limit", maxMounts)
 	}
 	return nil
+}
+
+// errPathInUse has the text of Vault's error, which its clients match.
+func errPathInUse(path string) error {
+	return fault.New(fault.Invalid, "path is already in use at %s", path).WithReason(fault.PathInUse, fault.Details{"path": path})
 }
 
 // setMount replaces or adds the mount with an ID, or removes it if m is nil.

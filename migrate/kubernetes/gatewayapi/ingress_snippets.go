@@ -251,10 +251,10 @@ func (s *convertedSnippet) tolerates(d *conversion.Directive) bool {
 		return d.Verdict != conversion.Manual
 	}
 	for _, note := range d.Notes {
-		switch {
-		case strings.Contains(note, "`server: supercluster`"): // the backend's header stays hidden
+		switch d.DifferenceOf(note) {
+		case conversion.OwnServerHeader: // the backend's header stays hidden
 			s.differences = append(s.differences, "responses always have the header `server: supercluster`")
-		case strings.Contains(note, "sets X-Forwarded-Proto to the scheme"):
+		case conversion.OwnForwardedProto:
 			s.differences = append(s.differences, "$http_x_forwarded_proto is the scheme of the connection, unless the peer is in trustedNetworks")
 		default:
 			return false
