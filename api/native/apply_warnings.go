@@ -60,7 +60,8 @@ func (api *API) warnOfItems(ctx context.Context, v *registry.View, items []accep
 			all := api.routeWarnings(ctx, v, m, overlaps[x.NamespaceKey])
 			x.result.Warnings, x.result.WarningReasons = fault.Texts(all), status.WarningReasons(all)
 		default:
-			x.result.Warnings = api.warningsOf(ctx, v, x.Resource())
+			all := api.warningsWithReasons(ctx, v, x.Resource())
+			x.result.Warnings, x.result.WarningReasons = fault.Texts(all), status.WarningReasons(all)
 		}
 		if s, ok := x.Message.(*pb.Service); ok && api.hasLocalBackends(v, s) {
 			x.result.WarningReasons = status.WarningReasons([]fault.Warning{{Text: registry.TakeoverWarning, Reason: fault.LocalBackends}})

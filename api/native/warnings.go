@@ -23,16 +23,39 @@ import (
 // warningsOf says of a record that was written what is probably not meant, or not honoured by all
 // clients or on all paths.
 func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Resource) []string {
+	return fault.Texts(api.warningsWithReasons(ctx, v, answer))
+}
+
+func (api *API) warningsWithReasons(ctx context.Context, v *registry.View, answer *pb.Resource) []fault.Warning {
 	if ofGroup(v) {
 		return nil
 	}
 	if m := answer.GetRoute(); m != nil {
-		return fault.Texts(api.routeWarnings(ctx, v, m, overlapsOf(v, m)))
+		return api.routeWarnings(ctx, v, m, overlapsOf(v, m))
 	}
-	return slices.Concat(ownWarnings(ctx, v, answer), intention.InboundWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
-		ir.GapWarnings(v, registry.ResourceRecord(answer)), ir.BackendWarnings(v, registry.ResourceRecord(answer)), api.regionWarnings(v, answer),
+	written := registry.ResourceRecord(answer)
+	return append(policyWarnings(v, written), fault.Warnings(
+		ownWarnings(ctx, v, answer), intention.InboundWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
+		ir.GapWarnings(v, written), ir.BackendWarnings(v, written), api.regionWarnings(v, answer),
 		api.missingKey(answer.GetGateway()), ir.DestinationWarnings(v, answer.GetAccess()),
-		ir.Bounded(plan.FailoverWarnings(v, answer.GetFailover())))
+		ir.Bounded(plan.FailoverWarnings(v, answer.GetFailover())))...)
+}
+
+// policyWarnings returns nothing unless the record is a traffic policy.
+func policyWarnings(v *registry.View, written any) []fault.Warning {
+	m, ok := written.(registry.TrafficPolicy)
+	if !ok {
+		return nil
+	}
+	ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
+	return ir.PolicyWarnings(m, targetsIn(v, ns), func(kind record.Kind, name string) bool {
+		if kind == record.KindGateway {
+			_, ok := v.Gateway(registry.GatewayKey{NamespaceKey: ns, Name: name})
+			return ok
+		}
+		_, ok := v.Route(ns.Tenant, ns.Namespace, name)
+		return ok
+	})
 }
 
 // routeWarnings is warningsOf for a route whose overlaps are known.
@@ -73,16 +96,6 @@ func ownWarnings(ctx context.Context, v *registry.View, answer *pb.Resource) []s
 	switch m := registry.ResourceRecord(answer).(type) {
 	case *pb.Service:
 		return append(resources.Warnings(m), registry.ProxylessWarnings(v, m)...)
-	case registry.TrafficPolicy:
-		ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
-		return ir.PolicyWarnings(m, targetsIn(v, ns), func(kind record.Kind, name string) bool {
-			if kind == record.KindGateway {
-				_, ok := v.Gateway(registry.GatewayKey{NamespaceKey: ns, Name: name})
-				return ok
-			}
-			_, ok := v.Route(ns.Tenant, ns.Namespace, name)
-			return ok
-		})
 	case *pb.Gateway:
 		return slices.Concat(missingCertificates(ctx, v, m), missingNamespaces(ctx, v, m),
 			registry.ACMEWarnings(v, m), registry.NotOrdered(v, m))

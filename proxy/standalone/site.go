@@ -10,6 +10,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/acmespec"
 )
 
 // SiteGateway is the name of the gateway that --acme generates.
@@ -39,18 +40,29 @@ func (s *Site) text() docfile.Text {
 	return docfile.Text{Path: "--acme", Data: data}
 }
 
+// check validates the settings, and names the flag of one that is invalid.
+func (s *Site) check() error {
+	err := acmespec.NormalizeListener("acme", &pb.ListenerACME{Email: s.Email, AcceptTerms: true, Directory: s.Directory, Ca: s.CA})
+	e, ok := fault.As(err)
+	if !ok {
+		return err
+	}
+	named := *e
+	named.Field = map[string]string{"acme.email": "--acme", "acme.directory": "--acme-directory", "acme.ca": "--acme-ca"}[e.Field]
+	return &named
+}
+
 // withSite adds the gateway of --acme to the documents of the files.
 func (r *Region) withSite(docs []docfile.Document) ([]docfile.Document, error) {
 	if i := slices.IndexFunc(docs, func(d docfile.Document) bool { return d.Kind == record.KindGateway }); i >= 0 {
 		return nil, fault.New(fault.Invalid, "%s", docs[i].Describe("cannot be used with --acme, which generates the gateway")).
 			WithHint("remove the gateway, or omit the flag and set `acme` on its listener")
 	}
+	if err := r.cfg.Proxy.Site.check(); err != nil {
+		return nil, err
+	}
 	gateway, err := docfile.Read([]docfile.Text{r.cfg.Proxy.Site.text()}, r.options(), r.cfg.Remark)
 	if err != nil {
-		_, reason, _ := strings.Cut(err.Error(), "acme.")
-		if field, problem, ok := strings.Cut(reason, ": "); ok {
-			return nil, fault.Field(strings.TrimSuffix("--acme-"+field, "-email"), "%s", problem)
-		}
 		return nil, err
 	}
 	docs = append(docs, gateway...)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -41,7 +40,8 @@ func warnings(v *registry.View, docs []docfile.Document, p Proxy) []string {
 		switch m := d.Message.(type) {
 		case *pb.Route:
 			o := overlaps[in]
-			found = slices.Concat(found, o.Warnings(m, targets(v, in)), fault.Texts(o.Unguarded(v, m)), v.NotServed(in, m.GetHosts()))
+			found = slices.Concat(found, forBuiltin(o.WarningsWithReasons(m, targets(v, in))), fault.Texts(o.Unguarded(v, m)),
+				v.NotServed(in, m.GetHosts()))
 			if !slices.Contains(served, in) {
 				found = append(found, fmt.Sprintf("this proxy does not serve namespace %q: use --namespace, or a gateway with `serves`", in.Namespace))
 			}
@@ -58,17 +58,20 @@ func warnings(v *registry.View, docs []docfile.Document, p Proxy) []string {
 		case *pb.TLSCertificate:
 			found = append(found, registry.CertificateWarnings(m, time.Now())...)
 		case registry.TrafficPolicy:
-			found = append(found, ir.PolicyWarnings(m, targets(v, in), func(kind record.Kind, name string) bool {
+			found = append(found, forBuiltin(ir.PolicyWarnings(m, targets(v, in), func(kind record.Kind, name string) bool {
 				return exists[registry.RefTo(kind, in.Tenant, in.Namespace, name)]
-			})...)
+			}))...)
 		}
 		for _, text := range found {
-			if !strings.Contains(text, "gRPC clients") && !strings.Contains(text, "re2.max_program_size") && !strings.HasPrefix(text, "for Envoy only") { // neither can connect to this region
-				all = append(all, d.Describe(text))
-			}
+			all = append(all, d.Describe(text))
 		}
 	}
 	return bounded(all)
+}
+
+// forBuiltin omits the warnings about Envoy and gRPC clients, which cannot connect to this region.
+func forBuiltin(all []fault.Warning) []string {
+	return fault.Texts(slices.DeleteFunc(all, func(w fault.Warning) bool { return w.Reason == fault.OtherClients }))
 }
 
 // usedServices returns the services to which routes and listeners lead.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/policy"
 	"supercluster/xds/naming"
@@ -137,10 +138,15 @@ func (h Host) PathDecidesAccess() bool {
 // guardsPaths reports whether a policy is for a route, and services may read paths in several ways.
 func guardsPaths(level *pb.Access) bool { return forRoute(level) && !level.GetLiteralPaths() }
 
-func accessWarnings(p *pb.Access, targets Targets) (all []string) {
-	if policy.NeedsAuthService(p) && targets(registry.DefaultNamespace, policy.AuthService).Instances == 0 {
-		all = append(all, "for Envoy only, `supercluster auth` is not running for this tenant: the tenant's own Envoys return 503 until you start it; the built-in proxy does not need it")
+func authServiceWarnings(p *pb.Access, targets Targets) []fault.Warning {
+	if !policy.NeedsAuthService(p) || targets(registry.DefaultNamespace, policy.AuthService).Instances > 0 {
+		return nil
 	}
+	return fault.WarningsFor(fault.OtherClients, "for Envoy only, `supercluster auth` is not running for this tenant: "+
+		"the tenant's own Envoys return 503 until you start it; the built-in proxy does not need it")
+}
+
+func accessWarnings(p *pb.Access, targets Targets) (all []string) {
 	if k := p.GetJwt().GetKeys(); k.GetService() != "" {
 		all = append(all, missing(k.GetService(), k.GetPort(), targets("", k.GetService()), "tokens are rejected")...)
 	}

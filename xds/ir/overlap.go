@@ -130,9 +130,6 @@ func (v Overlaps) WarningsWithReasons(r *pb.Route, targets Targets) []fault.Warn
 		}
 	}
 	all = slices.Concat(all, v.rewriteWarnings(r), matchWarnings(r), portWarnings(r.GetRedirect()), wording.VariableWarnings(r))
-	if size := wording.ExpressionSize(r); size > wording.SmallExpression {
-		all = append(all, fmt.Sprintf("its regular expression has about %d instructions: this needs no action, unless a proxy has a handwritten or very old bootstrap file, in which re2.max_program_size.error_level is 100", size))
-	}
 	if to := r.GetService(); to != "" {
 		all = append(all, missing(to, r.GetPort(), targets("", to), "requests fail with 503")...)
 	}
@@ -144,7 +141,16 @@ func (v Overlaps) WarningsWithReasons(r *pb.Route, targets Targets) []fault.Warn
 	for _, to := range policy.MirrorsOf(r) {
 		all = append(all, missing(to.GetService(), to.GetPort(), targets(to.GetNamespace(), to.GetService()), "no requests are mirrored to it")...)
 	}
-	return slices.Concat(fault.Warnings(first), v.conflicts(r), fault.Warnings(all))
+	return slices.Concat(fault.Warnings(first), v.conflicts(r), fault.Warnings(all), expressionWarnings(r))
+}
+
+func expressionWarnings(r *pb.Route) []fault.Warning {
+	size := wording.ExpressionSize(r)
+	if size <= wording.SmallExpression {
+		return nil
+	}
+	return fault.WarningsFor(fault.OtherClients, fmt.Sprintf("its regular expression has about %d instructions: this needs no action, "+
+		"unless a proxy has a handwritten or very old bootstrap file, in which re2.max_program_size.error_level is 100", size))
 }
 
 // missing describes what a service lacks to get requests, and what follows from that.

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/merging"
@@ -15,7 +16,7 @@ import (
 
 // PolicyWarnings returns messages for users about what a traffic policy does not do: its target is not there, or some clients do not honour
 // all of it. targets tells of services, and has of the routes and gateways of its namespace.
-func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind record.Kind, name string) bool) []string {
+func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind record.Kind, name string) bool) []fault.Warning {
 	kind, name := record.Kind(0), p.GetTarget().GetName()
 	t := Target{Known: true}
 	switch p.GetTarget().GetKind() {
@@ -29,27 +30,27 @@ func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind rec
 		kind, name = record.KindGateway, p.GetTarget().GetGateway()
 		t.Known = has(record.KindGateway, name)
 	}
-	var all []string
+	var all []fault.Warning
 	if !t.Known {
-		all = append(all, fmt.Sprintf("there is no %s %q: the policy takes effect once it is created", kind.Name(), name))
+		all = append(all, fault.Warning{Text: fmt.Sprintf("there is no %s %q: the policy takes effect once it is created", kind.Name(), name)})
 	}
 	switch p := p.(type) {
 	case *pb.Transform:
-		all = slices.Concat(all, extProcWarnings(p.GetExtProc(), targets), cacheWarnings(p.GetCache()))
+		all = append(all, fault.Warnings(extProcWarnings(p.GetExtProc(), targets), cacheWarnings(p.GetCache()))...)
 	case *pb.Access:
-		all = append(all, accessWarnings(p, targets)...)
+		all = slices.Concat(all, authServiceWarnings(p, targets), fault.Warnings(accessWarnings(p, targets)))
 	case *pb.Telemetry:
-		all = append(all, collectorWarnings(p, targets)...)
+		all = append(all, fault.Warnings(collectorWarnings(p, targets))...)
 	case *pb.Limit:
-		all = append(all, merging.LimitWarnings(p)...)
+		all = append(all, fault.Warnings(merging.LimitWarnings(p))...)
 	case *pb.Waf:
-		all = append(all, wafWarnings(p, targets)...)
+		all = append(all, fault.WarningsFor(fault.OtherClients, wafWarnings(p, targets)...)...)
 	}
-	all = append(all, wording.TextWarnings(p)...)
+	all = append(all, fault.Warnings(wording.TextWarnings(p))...)
 	if t.Protocol == pb.Protocol_PROTOCOL_HTTP || t.Protocol == pb.Protocol_PROTOCOL_TCP {
 		return all // no gRPC client calls it
 	}
-	return append(all, IgnoredByGRPC(p)...)
+	return append(all, fault.WarningsFor(fault.OtherClients, IgnoredByGRPC(p)...)...)
 }
 
 // IgnoredByGRPC lists what gRPC clients without a proxy ignore of a traffic policy. They come by no

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 
@@ -32,7 +33,8 @@ func TestPolicyWarnings(t *testing.T) {
 		{"no gateway", pb.TargetKind_TARGET_KIND_GATEWAY, Target{}, []string{`there is no gateway "web": the policy takes effect once it is created`}},
 	} {
 		p.Target = &pb.Target{Kind: tt.kind, Name: "web"}
-		got := PolicyWarnings(p, func(string, string) Target { return tt.target }, func(kind record.Kind, _ string) bool { return kind == record.KindRoute })
+		has := func(kind record.Kind, _ string) bool { return kind == record.KindRoute }
+		got := fault.Texts(PolicyWarnings(p, func(string, string) Target { return tt.target }, has))
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}

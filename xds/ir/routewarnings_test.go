@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/urlpath"
@@ -125,7 +126,7 @@ func TestWarnings_OfPolicyText(t *testing.T) {
 		{&pb.Resilience{Balance: &pb.Balance{Hash: &pb.Hash{Header: "$http_x_user"}}}, "balance.hash.header contains `$http_x_user`"},
 		{&pb.Telemetry{AccessLog: &pb.AccessLog{Format: "$remote_addr {status}"}}, "{client}"},
 	} {
-		all := PolicyWarnings(tt.policy, serving, func(record.Kind, string) bool { return true })
+		all := fault.Texts(PolicyWarnings(tt.policy, serving, func(record.Kind, string) bool { return true }))
 		got := strings.Join(slices.DeleteFunc(all, func(s string) bool { return strings.Contains(s, "gRPC") }), "; ")
 		if !strings.Contains(got, tt.want) || (tt.want == "") != (got == "") {
 			t.Errorf("%v: %q, want %q", tt.policy, got, tt.want)
