@@ -35,7 +35,7 @@ func (p *PeerCallers) restrictedBy(policy *rbac.Policy, f *federation.ForwardedC
 	id.Subjects = nil
 	tenant, exists := policy.TenantName(f.Tenant)
 	if t, ok := policy.TokenOf(id, token.GetAccessor()); !exists || !ok || t.GetTenantId() != f.Tenant || t.Expired(time.Now()) {
-		return access.Principal{}, true, fault.New(fault.Denied, "permission denied for %q: the token is not valid in region %q", id.GetName(), p.Region).
+		return access.Principal{}, true, fault.Deny(id.GetName(), "the token is not valid in region %q", p.Region).
 			WithHint("use a token that names that region, and that it accepts and has not revoked")
 	}
 	who := access.Principal{Name: id.GetName(), Identity: id, Tenant: tenant, Namespace: f.Scope.GetNamespace()}

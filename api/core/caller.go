@@ -82,7 +82,7 @@ func (c *Caller) denial(r access.Request, reason string) error {
 			details["namespace"] = r.Namespace
 		}
 	}
-	denied := fault.New(fault.Denied, "permission denied for %q: %s", c.Principal.Name, reason).WithReason(fault.MissingPermission, details)
+	denied := fault.Deny(c.Principal.Name, "%s", reason).WithReason(fault.MissingPermission, details)
 	switch {
 	case c.Forwarded():
 		return denied.WithHint("%s", c.Admission())

@@ -15,8 +15,8 @@ func maySetVaultGrants(c *Caller, v *registry.View, ref registry.Ref, in *pb.Nam
 	old, _ := v.Namespace(ref.Tenant, ref.Name)
 	changes = old.GetUnrestrictedVaultGrants() != in.GetUnrestrictedVaultGrants()
 	if changes && !c.Principal.Administers(ref.Tenant) {
-		err = fault.New(fault.Denied, "permission denied for %q: only an administrator of tenant %q can change unrestricted_vault_grants",
-			c.Principal.Name, ref.Tenant).WithHint("keep its value %t", old.GetUnrestrictedVaultGrants())
+		err = fault.Deny(c.Principal.Name, "only an administrator of tenant %q can change unrestricted_vault_grants",
+			ref.Tenant).WithHint("keep its value %t", old.GetUnrestrictedVaultGrants())
 	}
 	return changes, err
 }

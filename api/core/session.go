@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -287,10 +288,13 @@ func (r *Reading) Bounded(o *pb.ReadOptions, show func(t Touched)) error {
 		switch {
 		case !known:
 			return fault.Wrap(fault.Unavailable, errTooOld, "the age of the copy of region %q is unknown", name).
+				WithReason(fault.CopyTooOld, fault.Details{"region": name}).
 				WithHint("use consistency level local to read the copy anyway, or home to read from that region")
 		case age > limit:
 			return fault.Wrap(fault.Unavailable, errTooOld, "the copy of region %q is %s old, which exceeds the maximum age of %s", name,
-				age.Round(time.Millisecond), limit).WithHint("use consistency level local to read the copy anyway, or home to read from that region")
+				age.Round(time.Millisecond), limit).
+				WithReason(fault.CopyTooOld, fault.Details{"region": name, "age": strconv.FormatFloat(age.Seconds(), 'f', 3, 64)}).
+				WithHint("use consistency level local to read the copy anyway, or home to read from that region")
 		}
 	}
 	return nil

@@ -138,7 +138,7 @@ func (s Space) attached(snap *snapshot, id uint64, verb access.Verb) ([]string, 
 	names, err := state.LeaseKeys(snap.rows, snap.lease(id))
 	for _, name := range names {
 		if !s.caller.Current().Allows(s.Request(verb, One(name))) {
-			return nil, fault.New(fault.Denied, "permission denied for %q: lease %s has a key that it may not %s", s.caller.Principal.Name, record.LeaseHex(id), verb)
+			return nil, fault.Deny(s.caller.Principal.Name, "lease %s has a key that it may not %s", record.LeaseHex(id), verb)
 		}
 	}
 	return names, err

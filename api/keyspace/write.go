@@ -170,7 +170,7 @@ func (s Space) Advance(ctx context.Context, revision uint64, options *pb.WriteOp
 		return record.Result{}, err
 	}
 	if !s.caller.Principal.Administers(access.AllTenants) {
-		return record.Result{}, fault.New(fault.Denied, "permission denied for %q: raising the revision requires the role admin in the whole region", s.caller.Principal.Name)
+		return record.Result{}, fault.Deny(s.caller.Principal.Name, "raising the revision requires the role admin in the whole region")
 	}
 	if s.unrouted != nil {
 		return record.Result{}, s.unrouted

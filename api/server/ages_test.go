@@ -126,7 +126,7 @@ func TestBounded_JudgesTheAgeOfBeforeTheRead(t *testing.T) {
 	}
 	for name, read := range tests {
 		source.age.Store(int64(7 * time.Second))
-		if err := read(); !fault.Is(fromGRPC(err), fault.Unavailable) {
+		if err := read(); !fault.Is(fromGRPC(err), fault.Unavailable) || fault.ReasonOf(fromGRPC(err)) != fault.CopyTooOld {
 			t.Errorf("%s: %v, want that the copy is too old", name, err)
 		}
 	}

@@ -189,7 +189,7 @@ func (c *authCall) create(d *logins.Draft, m *loginMethod, want creation) (respo
 func (c *authCall) inherit(d *logins.Draft, parent *rbac.Token, spec *logins.Spec) error {
 	regionWide := func(s *access.Source) bool { return s.Tenant == access.AllTenants }
 	if rights := c.caller.Rights; !rights.Includes(d.Name.Tenant, "") && !slices.ContainsFunc(rights.Sources(), regionWide) {
-		return fault.New(fault.Denied, "permission denied for %q: it has no role in tenant %q", c.caller.Name, d.Name.Tenant)
+		return fault.Deny(c.caller.Name, "it has no role in tenant %q", d.Name.Tenant)
 	}
 	// All heirs of a token share one limit.
 	root, heirs := parent, 0

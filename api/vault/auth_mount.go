@@ -226,7 +226,7 @@ func (c *authCall) enableMethod(path string) error {
 	case !methodAccessor().MatchString(m.Accessor):
 		return fault.Field("accessor", "must be auth_ and at most 64 letters, digits and the characters _ and -")
 	case !isRoot(&c.author.Principal, c.realm): // it could revive the templates for a method that was disabled
-		return fault.New(fault.Denied, "permission denied for %q: only root can choose an accessor", c.author.Principal.Name)
+		return fault.Deny(c.author.Principal.Name, "only root can choose an accessor")
 	}
 	return c.change(func(d *logins.Draft) error {
 		m, err := m.replacing(d, from)

@@ -127,7 +127,7 @@ func (c *authCall) reviewPolicies(r *logins.Realm, what string, names []string) 
 		return err
 	}
 	if missing != "" {
-		return fault.New(fault.Denied, "permission denied for %q: %s has the policy %q, which does not exist", c.author.Principal.Name, what, missing).
+		return fault.Deny(c.author.Principal.Name, "%s has the policy %q, which does not exist", what, missing).
 			WithHint("write the policy first")
 	}
 	return c.review(r, what, vaultpolicy.Bound(rules))

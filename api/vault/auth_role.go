@@ -221,7 +221,7 @@ func (c *authCall) reviewRoles(realm *logins.Realm, m *loginMethod) error {
 			budget -= len(stored.Value)
 		}
 		if budget < 0 {
-			return fault.New(fault.Denied, "permission denied for %q: too many roles have policies that allow more than the caller has", c.author.Principal.Name).
+			return fault.Deny(c.author.Principal.Name, "too many roles have policies that allow more than the caller has").
 				WithHint("ask an administrator of the namespace to make the change")
 		}
 		if err := c.reviewRole(realm, r); err != nil {

@@ -90,8 +90,8 @@ func (p *Policy) checkEscalation(writer *access.Principal, txn *record.Txn, k re
 	}
 	for _, s := range sources {
 		if missing, lacks := lacksSource(writer, &s); lacks {
-			return fault.New(fault.Denied, "permission denied for %q: cannot grant role %q without having all of its permissions; missing permission: %s",
-				writer.Name, s.Role, missing).WithHint("ask an administrator who has this permission to make the change")
+			return fault.Deny(writer.Name, "cannot grant role %q without having all of its permissions; missing permission: %s",
+				s.Role, missing).WithHint("ask an administrator who has this permission to make the change")
 		}
 	}
 	return nil

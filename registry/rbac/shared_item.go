@@ -198,7 +198,7 @@ func (p *Policy) checkSharer(writer *access.Principal, op *record.TxnOp) error {
 	item, regions := SharedItem(op.Key, op.Value)
 	shares := len(regions) > 0 || op.Type == record.TxnPut && isAdopted(op.Key)
 	if tenant, _ := p.TenantName(item.Tenant); shares && !writer.Administers(tenant) {
-		return fault.New(fault.Denied, "permission denied for %q: only an administrator of tenant %q can share a %s with other regions", writer.Name, tenant, item.Type).
+		return fault.Deny(writer.Name, "only an administrator of tenant %q can share a %s with other regions", tenant, item.Type).
 			WithHint("omit the regions, or ask a caller with the role admin")
 	}
 	return nil

@@ -92,7 +92,7 @@ func CheckLinkAccess(writer *access.Principal, tenant string, a *pb.LinkAccess) 
 		return err
 	}
 	if missing, lacks := writer.Lacks(access.Ceiling(a.GetCeilingVerbs(), a.GetCeilingKinds()), tenant, ""); lacks {
-		return fault.New(fault.Denied, "permission denied for %q: cannot set a ceiling without having all of its permissions; missing permission: %s", writer.Name, missing).
+		return fault.Deny(writer.Name, "cannot set a ceiling without having all of its permissions; missing permission: %s", missing).
 			WithHint("lower the ceiling, or ask an administrator")
 	}
 	return nil

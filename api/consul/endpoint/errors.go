@@ -52,8 +52,8 @@ func ErrorOf(err error) *Error {
 		code, prefix = http.StatusForbidden, "ACL not found: "
 	case fault.Denied:
 		code, prefix = http.StatusForbidden, "Permission denied: "
-		if rest, ok := strings.CutPrefix(f.Text(), "permission denied"); ok {
-			return &Error{Status: code, Text: "Permission denied" + rest}
+		if f.Reason == fault.MissingPermission && f.Field == "" { // the message starts with the same words; see fault.Deny
+			return &Error{Status: code, Text: "Permission denied " + strings.TrimPrefix(f.Text(), "permission denied ")}
 		}
 	case fault.NotFound:
 		code = http.StatusNotFound

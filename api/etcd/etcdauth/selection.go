@@ -132,5 +132,5 @@ func mayEnter(p *access.Principal, in registry.NamespaceKey) error {
 	if p.Role >= access.RoleReader || slices.ContainsFunc(p.Rights.Sources(), covers) {
 		return nil
 	}
-	return fault.New(fault.Denied, "permission denied for %q: it has no permission on the keys of tenant %q, namespace %q", p.Name, in.Tenant, in.Namespace)
+	return fault.Deny(p.Name, "it has no permission on the keys of tenant %q, namespace %q", in.Tenant, in.Namespace)
 }

@@ -84,7 +84,7 @@ func (s *openSet) mayRun(ctx context.Context) error {
 
 // denied does not name the member, which may belong to another tenant.
 func (s *openSet) denied(caller *access.Principal, verb string) error {
-	return fault.New(fault.Denied, "permission denied for %q: set %s has members that you may not %s", caller.Name, s.id.Path, verb).
+	return fault.Deny(caller.Name, "set %s has members that you may not %s", s.id.Path, verb).
 		WithHint("use a credential that covers the whole set, or another name for your own set")
 }
 

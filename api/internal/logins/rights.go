@@ -179,7 +179,7 @@ func Review(author *access.Principal, what string, after, before []access.Source
 		}
 		for _, namespace := range namespaces {
 			if missing, lacks := allowed.Lacks(s.Rules, s.Tenant, namespace); lacks {
-				return fault.New(fault.Denied, "permission denied for %q: %s would grant a permission that the caller does not have: %s", author.Name, what, missing).
+				return fault.Deny(author.Name, "%s would grant a permission that the caller does not have: %s", what, missing).
 					WithHint("ask an administrator who has this permission to make the change")
 			}
 		}

@@ -195,8 +195,7 @@ func (s *Service) RetireRegion(ctx context.Context, req *pb.RetireRegionRequest)
 		return nil, err
 	}
 	if o.MoveData && !c.Principal.Administers(access.AllTenants) { // the data of every tenant leaves, including its secrets
-		return nil, fault.New(fault.Denied, "permission denied for %q: moving the data of a region requires the role admin for all tenants",
-			c.Principal.Name)
+		return nil, fault.Deny(c.Principal.Name, "moving the data of a region requires the role admin for all tenants")
 	}
 	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err

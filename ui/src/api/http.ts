@@ -11,6 +11,7 @@ interface ErrorBody {
   field?: string;
   revision?: string;
   reason?: string;
+  details?: Record<string, string>;
 }
 
 /** An error response. `kind` is listed in docs/reference/errors.md, or is "unreachable". */
@@ -20,6 +21,7 @@ export class ApiError extends Error {
   readonly field: string;
   readonly revision: string;
   readonly reason: string;
+  readonly details: Record<string, string>;
 
   constructor(body: ErrorBody) {
     super(body.message);
@@ -28,6 +30,7 @@ export class ApiError extends Error {
     this.field = body.field ?? "";
     this.revision = body.revision ?? "";
     this.reason = body.reason ?? "";
+    this.details = body.details ?? {};
   }
 
   static from(error: unknown): ApiError {

@@ -31,7 +31,8 @@ const fieldOf = ({ field }: Failure): string => field.replace(/^(documents\[0\]\
 function describe(failure: Failure): string {
   const field = fieldOf(failure);
   const message = failure.line ? failure.message.replace(/: line \d+(, column \d+)?:/, ":") : failure.message;
-  const subject = field === "value" ? (message.startsWith("is ") ? "the value " : "") : field && `${field}: `;
+  const ofValue = failure.reason === "schema-violation" ? "" : "the value ";
+  const subject = field === "value" ? ofValue : field && `${field}: `;
   return subject + message + (failure.hint && ` (${failure.hint})`);
 }
 

@@ -18,12 +18,10 @@ async function probe(path: string, params: Params): Promise<Copy | undefined> {
   try {
     await api.get(path, { ...params, "read.consistency": "CONSISTENCY_BOUNDED", "read.max_age": `${oldAge}s` });
   } catch (error) {
-    const { kind, message } = ApiError.from(error);
+    const { kind, reason, details } = ApiError.from(error);
     if (["not-found", "invalid", "denied"].includes(kind)) return undefined;
-    const found = /copy of region "(.+?)" is (?:unknown|(?:(\d+)h)?(?:(\d+)m)?([\d.]+)s old)/.exec(message);
-    if (!found) throw error;
-    const [, region, hours = 0, minutes = 0, seconds] = found;
-    return { region, age: seconds && `${3600 * Number(hours) + 60 * Number(minutes) + Number(seconds)}s` };
+    if (reason !== "copy-too-old") throw error;
+    return { region: details.region, age: details.age && `${details.age}s` };
   }
 }
 
