@@ -91,9 +91,11 @@ func (g *Guard) skips(s state.HeadRelation) bool {
 func reason(s state.HeadRelation, h *record.FeedHead) string {
 	switch s {
 	case state.HeadAhead:
-		return record.SelfFenceReason("sequence %d of channel %d, which this region signed but does not have", h.Position.Sequence, h.Channel)
+		return record.SelfFenceReason("sequence %d of channel %d, which this region signed but does not have",
+			h.Position.Sequence, h.Channel)
 	case state.HeadDiffers:
-		return record.SelfFenceReason("a different record at sequence %d of channel %d, signed by this region", h.Position.Sequence, h.Channel)
+		return record.SelfFenceReason("a different record at sequence %d of channel %d, signed by this region",
+			h.Position.Sequence, h.Channel)
 	default:
 		return record.SelfFenceReason("incarnation %d of this region, which is unknown here", h.Position.Incarnation)
 	}

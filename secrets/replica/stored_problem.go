@@ -18,7 +18,8 @@ const (
 		"link this tenant and federate this namespace"
 	notFederated = "is not federated: run `supercluster namespace federate` in both regions"
 
-	reclaimedNote = "it became the home of the secret after the backup, and is the home again with the versions and settings of its old copy"
+	reclaimedNote = "it became the home of the secret after the backup, and is the home again " +
+		"with the versions and settings of its old copy"
 )
 
 // hidesRegion reports whether a secret hides one from the region with a label.

@@ -32,7 +32,8 @@ func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind rec
 	}
 	var all []fault.Warning
 	if !t.Known {
-		all = append(all, fault.Warning{Text: fmt.Sprintf("there is no %s %q: the policy takes effect once it is created", kind.Name(), name)})
+		text := fmt.Sprintf("there is no %s %q: the policy takes effect once it is created", kind.Name(), name)
+		all = append(all, fault.Warning{Text: text})
 	}
 	switch p := p.(type) {
 	case *pb.Transform:

@@ -23,7 +23,8 @@ func (a *Authenticator) Export(ctx context.Context, file *snapshotfile.File) err
 		if !r.enabled() {
 			return nil
 		}
-		return fault.Deny(c.Principal.Name, "a snapshot has the users, so it requires the permissions of root").WithHint("save it as the etcd user root")
+		return fault.Deny(c.Principal.Name, "a snapshot has the users, so it requires the permissions of root").
+			WithHint("save it as the etcd user root")
 	}
 	for name := range r.names(userPrefix) {
 		u, err := r.user(name)

@@ -186,8 +186,8 @@ var managementRules = sync.OnceValue(func() *access.RuleSet {
 // requireManagement fails unless the caller has all permissions of global-management.
 func requireManagement(r *endpoint.Request, what string) error {
 	if missing, lacks := author(r).Lacks(managementRules(), r.Namespace.Tenant, r.Namespace.Namespace); lacks {
-		return fault.Deny(r.Caller.Principal.Name, "%s can give tokens any permission, so it requires those of global-management; missing permission: %s",
-			what, missing)
+		return fault.Deny(r.Caller.Principal.Name,
+			"%s can give tokens any permission, so it requires those of global-management; missing permission: %s", what, missing)
 	}
 	return nil
 }
