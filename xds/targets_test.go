@@ -24,7 +24,7 @@ import (
 	"supercluster/xds/resources"
 )
 
-// connectCaller connects a gRPC client with a new bootstrap, or with one of release 0.4.0.
+// connectCaller connects a gRPC client with a new bootstrap, or with one that lacks resources.MetadataNames.
 func (b *bench) connectCaller(namespace string, isNew bool) *driver {
 	n := testxds.Node(ir.RoleGRPC)
 	n.Metadata.Fields[resources.MetadataNamespace] = structpb.NewStringValue(namespace)
@@ -121,6 +121,20 @@ func TestTargets_OlderBootstrapsKeepTheirMeaning(t *testing.T) {
 		if _, _, isTarget := resources.ParseGRPCTargetName(name); isTarget || len(ks.targets) > 0 {
 			t.Errorf("%s and %d targets remain without clients", name, len(ks.targets))
 		}
+	}
+}
+
+func TestTargets_RedirectsApplyToEveryBootstrap(t *testing.T) {
+	r, b := twoNamespaces(t)
+	r.Routing(t, "moved", &pb.Route{Hosts: []string{"web"}, Prefix: "/a.Moved/", Redirect: &pb.Redirect{Host: "b.example"}})
+	b.publish()
+	// The first cluster stands in for the calls that the redirect fails.
+	for isNew, want := range map[bool]string{false: "web web", true: resources.GRPCStandIn + " web"} {
+		d := b.connectCaller("default", isNew)
+		if got := d.leadsTo(t, "web"); got != want {
+			t.Errorf("new bootstrap %t: leads to %q, want %q", isNew, got, want)
+		}
+		d.disconnect()
 	}
 }
 
