@@ -3,25 +3,30 @@
 package leaders
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/procs"
 )
 
-var update = flag.Bool("update", false, "let TestUpgrade_Records write the archives that TestUpgrade_StoredData lacks")
+var recordAs = flag.String("record", "", "the commit of PREVIOUS_SUPERCLUSTER, under which TestUpgrade_Records adds archives to testdata")
 
 // The documents of each release. VERSION changes with each write, so that the records have a history.
 const (
@@ -63,6 +68,8 @@ const (
 {kind: certificate, name: shop, chain: CHAIN, key: KEY}
 ---
 {kind: backup-schedule, name: main, to: SCHEDULED, every: 1h, changes_every: 1s}
+---
+{kind: route, name: timed, hosts: [timed.example], service: web, timeouts: {total: VERSIONs}}
 `
 	level6Documents = `---
 {kind: role, name: deployer, rules: [{verbs: [get, put], kinds: [config], names: [vVERSION]}]}
@@ -80,109 +87,270 @@ const (
 {kind: secret, name: db, labels: {version: vVERSION}}
 ---
 {kind: webhook, name: deploys, url: "SOURCE", kinds: [config], prefix: vVERSION/, secret: whsec_cmVwbGFjZSB0aGlzIGV4YW1wbGUgc2VjcmV0ISEhISE=}
+---
+{kind: route, name: first, hosts: [first.example], service: web, priority: VERSION}
+---
+{kind: gateway, name: inner, listeners: [{name: a, port: 8090, allow_clients: [10.VERSION.0.0/16]}, {name: b, port: 8091}]}
+---
+{kind: access, name: first, target: {kind: route, name: first}, allow: [{clients: [10.0.0.0/8]}], deny: [{clients: [10.VERSION.0.0/16]}]}
 `
 	level7Documents = `---
 {kind: failover, name: web, target: {kind: service, name: web}, spill_below: 8VERSION, rules: [{from: [dc1], to: [dc1]}]}
 ---
 {kind: frontend, name: web, service: web, addresses: [10.96.0.2VERSION], ports: [{port: 80}]}
+---
+{kind: route, name: ordered, hosts: [ordered.example], service: web, order: vVERSION}
+---
+{kind: gateway, name: explicit, explicit_routes: true, listeners: [{name: a, port: 810VERSION}]}
+---
+{kind: access, name: ordered, target: {kind: route, name: ordered}, external: {service: web, path: /vVERSION, send_all: true}}
+`
+	level8Documents = `---
+{kind: access, name: timed, target: {kind: route, name: timed}, external: {service: web, namespace: blog, path: /vVERSION}}
 `
 	// level6Commands write the records that have no documents.
 	level6Commands = `secret put db password=vVERSION
 token create vVERSION
-issuer add vVERSION --url https://127.0.0.1:PORT/vVERSION --audience dc1
+issuer add vVERSION --url https://127.0.0.1:PORT/vVERSION --audience dc1 --keys-file PUBLIC
 tenant quota acme --max-entries 10VERSION
 lease grant 1h --id VERSION
 kv put leased/VERSION value --lease VERSION
 kv put plain vVERSION`
 )
 
-// Every record that a release wrote is unchanged in its upgraded data directory, in its full backup and, from the release that has
-// them, in its incremental backups.
-func TestUpgrade_Records(t *testing.T) { fromEach(t, releases, testUpgradeRecords) }
+// ofRegion matches the documents that belong to a region, and so are not imported.
+var ofRegion = regexp.MustCompile(`kind: (tenant|namespace|certificate|backup-schedule|role|binding|discovery|secret|webhook|frontend|config, tenant),?`)
 
-func testUpgradeRecords(t *testing.T, released, current string, level uint32) {
-	r := newRecordsRig(t, level)
-	ctx, must, path, run := r.ctx, r.must, r.path, r.run
-	ports, err := procs.FreePorts(1)
-	must(err)
-	run(released, "region", "init", "--name", "dc1", "--out", path("identity"))
-	documents := strings.ReplaceAll(level4Documents, "PORT", fmt.Sprint(ports[0]))
-	if level >= 5 {
-		run(released, "tls", "ca", "--out", path("tls"))
-		run(released, "tls", "issue", "shop.example", "--out", path("tls"))
-		chain, chainErr := os.ReadFile(path("tls/shop.example.pem"))
-		key, keyErr := os.ReadFile(path("tls/shop.example.key"))
-		must(errors.Join(chainErr, keyErr, os.Mkdir(path("scheduled"), 0o700), os.WriteFile(path("key"), []byte(strings.Repeat("abcd", 10)+"abc="), 0o600)))
-		documents += strings.NewReplacer("CHAIN", fmt.Sprintf("%q", chain), "KEY", fmt.Sprintf("%q", key), "SCHEDULED", path("scheduled"),
-			"UNTIL", time.Now().Add(time.Hour).UTC().Format(time.RFC3339)).Replace(level5Documents)
-	}
-	if level >= 6 {
-		source := httptest.NewServer(http.NotFoundHandler())
-		defer source.Close()
-		documents += strings.ReplaceAll(level6Documents, "SOURCE", source.URL)
-	}
-	if level >= 7 {
-		documents += level7Documents
-	}
-	r.start(released)
-	ask := func(args ...string) {
-		t.Helper()
-		run(released, append(args, "--server", r.region.Leader, "--timeout", "2m")...)
-	}
-	write := func(version string) map[string]proto.Message {
-		t.Helper()
-		must(os.WriteFile(path("all.yaml"), []byte(strings.ReplaceAll(documents, "VERSION", version)), 0o600))
-		ask("apply", "-f", path("all.yaml"), "-m", "version "+version)
-		if level >= 6 {
-			for command := range strings.Lines(strings.NewReplacer("VERSION", version, "PORT", fmt.Sprint(ports[0])).Replace(level6Commands)) {
-				args := strings.Fields(command)
-				if *update && args[0] == "issuer" { // a server that opens the archive must not fetch keys from an old port
-					args = append(args, "--keys-file", path("tls/shop.example.pem"))
-				}
-				ask(args...)
-			}
-		}
-		if level >= 5 {
-			ask("backup", "status", "--wait", "2m")
-		}
-		return r.read(1)
-	}
-	r.awaitLevel(0)
-	ask("namespace", "federate", "default", "--home", "dc1")
-	if level >= 6 {
-		ask("mesh", "ca", "rotate", "--force")
-		ask("lease", "grant", "1h", "--id", "ff")
-		_, err = pb.NewLockServiceClient(r.conn).AcquireLock(ctx, &pb.AcquireLockRequest{Name: "job", Lease: 0xff})
-		must(err)
-	}
-	write("1")
-	atBackup := write("2")
-	ask("backup", "create", "--out", path("full"))
-	atEnd := write("3")
-
-	archive := archiveOf(filepath.Base(t.Name()))
-	if _, err := os.Stat(archive); err != nil && *update {
-		r.save(archive, atBackup, atEnd)
-	}
-	r.openAll(current, atBackup, atEnd)
+// shape is the layout of the regions in an archive.
+type shape struct {
+	name        string
+	size, nodes int // the number of regions, and of nodes in each
 }
 
-// save stops the server, and archives its files with the records that it returned.
-func (r *recordsRig) save(archive string, atBackup, atEnd map[string]proto.Message) {
-	r.region.Servers[0].Stop()
-	for file, records := range map[string]map[string]proto.Message{"at-backup.json": atBackup, "at-end.json": atEnd} {
-		stored := map[string]storedRecord{}
-		for name, m := range records {
-			value, err := proto.Marshal(m)
-			r.must(err)
-			stored[name] = storedRecord{proto.MessageName(m), value}
-		}
-		text, err := json.Marshal(stored)
-		r.must(errors.Join(err, os.WriteFile(r.path(file), text, 0o600)))
+// Every record that the last release wrote is unchanged in its upgraded data directories and in its backups.
+func TestUpgrade_Records(t *testing.T) {
+	released, _ := binaries(t, "PREVIOUS_SUPERCLUSTER")
+	for _, s := range []shape{{"ordinary", 1, 1}, {"held", 1, 1}, {"killed", 1, 3}, {"imports", 2, 1}, {"group", 3, 1}} {
+		t.Run(s.name, func(t *testing.T) {
+			archive := filepath.Join(t.TempDir(), "archive.tar.gz")
+			if *recordAs != "" {
+				archive = filepath.Join("testdata", *recordAs+"-"+s.name+".tar.gz")
+			}
+			if _, err := os.Stat(archive); err != nil { // existing archives must not change
+				t.Run("record", func(t *testing.T) { (&recorder{recordsRig: newRecordsRig(t, released), shape: s}).record(archive) })
+			}
+			if !t.Failed() {
+				t.Run("open", func(t *testing.T) { openArchive(t, archive, *recordAs != "") })
+			}
+		})
 	}
-	args := []string{"-cSzf", archive, "-C", r.group.Dir, "at-backup.json", "at-end.json", "identity", "data", "full"}
-	if r.level >= 5 {
-		args = append(args, "key", "scheduled")
+}
+
+// recorder writes an archive with the binary of a release.
+type recorder struct {
+	*recordsRig
+	shape
+	level uint32
+	// fill replaces the placeholders in the documents and commands.
+	fill *strings.Replacer
+}
+
+func (r *recorder) ask(region int, args ...string) []byte {
+	r.t.Helper()
+	return r.run(r.binary, append(args, "--server", r.regions[region].Leader, "--timeout", "2m")...)
+}
+
+func (r *recorder) writeFile(name, text string) string {
+	r.must(os.WriteFile(r.path(name), []byte(text), 0o600))
+	return r.path(name)
+}
+
+func (r *recorder) record(archive string) {
+	r.startRegions()
+	r.federate()
+	r.prepare()
+	r.write("1")
+	if r.name == "group" { // the other members would return later writes to the restored region
+		r.write("2")
+		r.write("3")
+		r.ask(0, "backup", "create", "--group", "--out", r.path("full-group"))
+	} else {
+		r.write("2")
+	}
+	r.saveRecords("at-backup.json")
+	r.ask(0, "backup", "create", "--out", r.path("full"))
+	first := r.regions[0]
+	leader := slices.Index(first.GRPC, first.Leader)
+	if r.name == "killed" {
+		r.must(first.Servers[(leader+1)%3].Kill())
+	}
+	if r.name != "group" {
+		r.write("3")
+	}
+	r.saveRecords("at-end.json")
+	if r.name == "killed" {
+		r.killWithUncommittedWrite(first.Servers[(leader+2)%3], first.Servers[leader])
+	}
+	r.stopAll()
+	args := []string{"-cSzf", archive, "-C", r.group.Dir}
+	for _, pattern := range []string{"at-*.json", "host", "identity*", "key*", "data*", "full*", "scheduled"} {
+		files, err := filepath.Glob(r.path(pattern))
+		r.must(err)
+		for _, file := range files {
+			if r.name != "group" || pattern != "scheduled" {
+				args = append(args, filepath.Base(file))
+			}
+		}
 	}
 	r.run("tar", args...)
+}
+
+// killWithUncommittedWrite leaves an entry in the leader's log that no follower has. Its namespace is not compared.
+func (r *recorder) killWithUncommittedWrite(follower, leader *procs.Process) {
+	r.must(r.call(r.regions[0].Leader, func(ctx context.Context, conn *grpc.ClientConn) error {
+		r.must(follower.Kill())
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		entry := &pb.Config{Namespace: "blog", Name: "uncommitted", Value: []byte("v")}
+		if _, err := pb.NewConfigServiceClient(conn).PutConfig(ctx, &pb.PutConfigRequest{Config: entry}); err == nil {
+			return errors.New("a write succeeded without a quorum")
+		}
+		return leader.Kill()
+	}))
+}
+
+func (r *recorder) startRegions() {
+	fmt.Sscan(os.Getenv("RECORD_LEVEL"), &r.level)
+	settings := map[string]any{}
+	if r.held = r.name == "held"; r.held {
+		r.level, settings["upgrade"] = 4, map[string]string{"finish": "manual"}
+	}
+	if r.name == "group" {
+		settings["federation"] = map[string]bool{"host-group": true}
+	}
+	for i := range r.size {
+		r.run(r.binary, "region", "init", "--name", fmt.Sprint("dc", i+1), "--out", r.path(numbered("identity", "dc", i)))
+		if r.level >= 5 {
+			r.writeFile(numbered("key", "dc", i), fmt.Sprint(strings.Repeat("abcd", 10), i, "bc="))
+		}
+	}
+	if r.size > 1 {
+		r.writeFile("host", fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250)))
+		r.reserve()
+	}
+	for i := range r.size {
+		r.start(r.nodes, settings)
+		r.eventually(func() error {
+			return r.call(r.regions[i].Leader, func(context.Context, *grpc.ClientConn) error { return nil })
+		})
+	}
+}
+
+// federate gives the namespace `default` its home: dc2 for imports, a group, or else dc1.
+func (r *recorder) federate() {
+	switch r.name {
+	case "imports":
+		r.ask(0, "region", "peer", "accept", r.writeFile("invitation", string(r.ask(1, "region", "peer", "invite"))))
+		for i, peer := range []string{"dc2", "dc1"} {
+			r.ask(i, "tenant", "link", "default", "--region", peer, "--as", "default")
+			r.ask(i, "namespace", "federate", "default", "--home", "dc2")
+		}
+	case "group":
+		for i := 1; i < r.size; i++ {
+			r.ask(i, "federation", "join", r.writeFile("invitation", string(r.ask(0, "federation", "invite", "--share", "default"))))
+		}
+		r.replicate("joined")
+		r.ask(0, "namespace", "federate", "default", "--home", "dc1", "--survive", "region", "--regions", "dc1,dc2", "--witness", "dc3")
+	default:
+		r.ask(0, "namespace", "federate", "default", "--home", "dc1")
+	}
+}
+
+// prepare creates what the documents refer to, and the records that are written only once.
+func (r *recorder) prepare() {
+	source := httptest.NewServer(http.NotFoundHandler())
+	r.t.Cleanup(source.Close)
+	var chain, key []byte
+	if r.level >= 5 {
+		r.run(r.binary, "tls", "ca", "--out", r.path("tls"))
+		r.run(r.binary, "tls", "issue", "shop.example", "--out", r.path("tls"))
+		var chainErr, keyErr error
+		chain, chainErr = os.ReadFile(r.path("tls/shop.example.pem"))
+		key, keyErr = os.ReadFile(r.path("tls/shop.example.key"))
+		r.must(errors.Join(chainErr, keyErr, os.Mkdir(r.path("scheduled"), 0o700)))
+	}
+	r.fill = strings.NewReplacer("CHAIN", fmt.Sprintf("%q", chain), "KEY", fmt.Sprintf("%q", key), "PUBLIC", r.path("tls/shop.example.pem"),
+		"SCHEDULED", r.path("scheduled"), "UNTIL", time.Now().Add(time.Hour).UTC().Format(time.RFC3339),
+		"SOURCE", source.URL, "PORT", source.URL[strings.LastIndex(source.URL, ":")+1:])
+	if r.level < 6 {
+		return
+	}
+	r.ask(0, "mesh", "ca", "rotate", "--force")
+	r.ask(0, "lease", "grant", "1h", "--id", "ff")
+	r.must(r.call(r.regions[0].Leader, func(ctx context.Context, conn *grpc.ClientConn) error {
+		_, err := pb.NewLockServiceClient(conn).AcquireLock(ctx, &pb.AcquireLockRequest{Name: "job", Lease: 0xff})
+		return err
+	}))
+}
+
+// write writes a version of every record.
+func (r *recorder) write(version string) {
+	fill := func(text string) string { return r.fill.Replace(strings.ReplaceAll(text, "VERSION", version)) }
+	apply := func(region int, documents []string) {
+		r.ask(region, "apply", "-f", r.writeFile("all.yaml", fill(strings.Join(documents, "---\n"))), "-m", "version "+version)
+	}
+	all := strings.Split(strings.Join([]string{level4Documents, level5Documents, level6Documents, level7Documents, level8Documents}[:r.level-3], ""), "---\n")
+	if r.held && version != "1" { // level 4 cannot change a tenant or a namespace
+		all = all[2:]
+	}
+	home, shared := 0, []string{"secret", "put", "shared", "password=v" + version}
+	if r.name == "imports" {
+		home, shared = 1, append(shared, "--regions", "dc1")
+		apply(1, slices.DeleteFunc(slices.Clone(all), func(d string) bool { return ofRegion.MatchString(d) && !strings.Contains(d, "kind: namespace") }))
+		all = slices.DeleteFunc(all, func(d string) bool { return !ofRegion.MatchString(d) })
+	}
+	apply(0, all)
+	if r.level >= 6 {
+		r.ask(home, shared...)
+		for command := range strings.Lines(fill(level6Commands)) {
+			r.ask(0, strings.Fields(command)...)
+		}
+	}
+	r.replicate(version)
+}
+
+// saveRecords stores the records that dc1 returns, once they no longer change and the scheduled backups have them.
+func (r *recorder) saveRecords(file string) {
+	wanted := func(name string) bool {
+		since := uint32(6)
+		switch {
+		case slices.Contains([]string{"tenant", "namespace", "placement", "service", "instance", "route"}, name) || strings.HasPrefix(name, "config"):
+			since = 4
+		case slices.Contains(resourceKinds[:12], name) || strings.HasSuffix(name, " history"):
+			since = 5
+		case slices.Contains(resourceKinds[20:], name):
+			since = 7
+		}
+		return r.level >= since
+	}
+	var records map[string]proto.Message
+	r.eventually(func() error {
+		if r.level >= 5 {
+			r.ask(0, "backup", "status", "--wait", "2m")
+		}
+		return r.call(r.regions[0].Leader, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+			before := records
+			records, err = readRecords(ctx, conn, wanted)
+			return errors.Join(err, differences(records, before, false))
+		})
+	})
+	stored := map[string]storedRecord{}
+	for name, m := range records {
+		value, err := proto.Marshal(m)
+		r.must(err)
+		stored[name] = storedRecord{proto.MessageName(m), value}
+	}
+	text, err := json.Marshal(stored)
+	r.must(err)
+	r.writeFile(file, string(text))
 }
