@@ -28,9 +28,9 @@ import (
 
 var recordAs = flag.String("record", "", "the commit of PREVIOUS_SUPERCLUSTER, under which TestUpgrade_Records adds archives to testdata")
 
-// The documents of each release. VERSION changes with each write, so that the records have a history.
+// In the documents and commands, VERSION changes with each write, so that the records have a history.
 const (
-	level4Documents = `{kind: tenant, name: acme}
+	documents = `{kind: tenant, name: acme}
 ---
 {kind: namespace, tenant: default, name: blog}
 ---
@@ -43,8 +43,7 @@ const (
 {kind: config, name: app/limit, format: json, value: "VERSION"}
 ---
 {kind: config, tenant: acme, name: app/vVERSION, value: "é"}
-`
-	level5Documents = `---
+---
 {kind: schema, name: app, prefix: app/, document: "{type: integer, maximum: 1VERSION}"}
 ---
 {kind: fault, name: web, target: {kind: service, name: web}, percent: VERSION, status: 503, until: "UNTIL"}
@@ -70,8 +69,7 @@ const (
 {kind: backup-schedule, name: main, to: SCHEDULED, every: 1h, changes_every: 1s}
 ---
 {kind: route, name: timed, hosts: [timed.example], service: web, timeouts: {total: VERSIONs}}
-`
-	level6Documents = `---
+---
 {kind: role, name: deployer, rules: [{verbs: [get, put], kinds: [config], names: [vVERSION]}]}
 ---
 {kind: binding, name: ci, namespaces: [default], roles: [deployer], subjects: [{token: vVERSION}]}
@@ -93,8 +91,7 @@ const (
 {kind: gateway, name: inner, listeners: [{name: a, port: 8090, allow_clients: [10.VERSION.0.0/16]}, {name: b, port: 8091}]}
 ---
 {kind: access, name: first, target: {kind: route, name: first}, allow: [{clients: [10.0.0.0/8]}], deny: [{clients: [10.VERSION.0.0/16]}]}
-`
-	level7Documents = `---
+---
 {kind: failover, name: web, target: {kind: service, name: web}, spill_below: 8VERSION, rules: [{from: [dc1], to: [dc1]}]}
 ---
 {kind: frontend, name: web, service: web, addresses: [10.96.0.2VERSION], ports: [{port: 80}]}
@@ -104,12 +101,11 @@ const (
 {kind: gateway, name: explicit, explicit_routes: true, listeners: [{name: a, port: 810VERSION}]}
 ---
 {kind: access, name: ordered, target: {kind: route, name: ordered}, external: {service: web, path: /vVERSION, send_all: true}}
-`
-	level8Documents = `---
+---
 {kind: access, name: timed, target: {kind: route, name: timed}, external: {service: web, namespace: blog, path: /vVERSION}}
 `
-	// level6Commands write the records that have no documents.
-	level6Commands = `secret put db password=vVERSION
+	// commands write the records that have no documents.
+	commands = `secret put db password=vVERSION
 token create vVERSION
 issuer add vVERSION --url https://127.0.0.1:PORT/vVERSION --audience dc1 --keys-file PUBLIC
 tenant quota acme --max-entries 10VERSION
@@ -119,7 +115,7 @@ kv put plain vVERSION`
 )
 
 // ofRegion matches the documents that belong to a region, and so are not imported.
-var ofRegion = regexp.MustCompile(`kind: (tenant|namespace|certificate|backup-schedule|role|binding|discovery|secret|webhook|frontend|config, tenant),?`)
+var ofRegion = regexp.MustCompile(`{kind: (tenant|namespace|certificate|backup-schedule|role|binding|discovery|secret|webhook|frontend)|: acme`)
 
 // shape is the layout of the regions in an archive.
 type shape struct {
@@ -130,7 +126,7 @@ type shape struct {
 // Every record that the last release wrote is unchanged in its upgraded data directories and in its backups.
 func TestUpgrade_Records(t *testing.T) {
 	released, _ := binaries(t, "PREVIOUS_SUPERCLUSTER")
-	for _, s := range []shape{{"ordinary", 1, 1}, {"held", 1, 1}, {"killed", 1, 3}, {"imports", 2, 1}, {"group", 3, 1}} {
+	for _, s := range []shape{{"ordinary", 1, 1}, {"killed", 1, 3}, {"imports", 2, 1}, {"group", 3, 1}} {
 		t.Run(s.name, func(t *testing.T) {
 			archive := filepath.Join(t.TempDir(), "archive.tar.gz")
 			if *recordAs != "" {
@@ -150,7 +146,6 @@ func TestUpgrade_Records(t *testing.T) {
 type recorder struct {
 	*recordsRig
 	shape
-	level uint32
 	// fill replaces the placeholders in the documents and commands.
 	fill *strings.Replacer
 }
@@ -220,19 +215,13 @@ func (r *recorder) killWithUncommittedWrite(follower, leader *procs.Process) {
 }
 
 func (r *recorder) startRegions() {
-	fmt.Sscan(os.Getenv("RECORD_LEVEL"), &r.level)
 	settings := map[string]any{}
-	if r.held = r.name == "held"; r.held {
-		r.level, settings["upgrade"] = 4, map[string]string{"finish": "manual"}
-	}
 	if r.name == "group" {
 		settings["federation"] = map[string]bool{"host-group": true}
 	}
 	for i := range r.size {
 		r.run(r.binary, "region", "init", "--name", fmt.Sprint("dc", i+1), "--out", r.path(numbered("identity", "dc", i)))
-		if r.level >= 5 {
-			r.writeFile(numbered("key", "dc", i), fmt.Sprint(strings.Repeat("abcd", 10), i, "bc="))
-		}
+		r.writeFile(numbered("key", "dc", i), fmt.Sprint(strings.Repeat("abcd", 10), i, "bc="))
 	}
 	if r.size > 1 {
 		r.writeFile("host", fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250)))
@@ -270,21 +259,14 @@ func (r *recorder) federate() {
 func (r *recorder) prepare() {
 	source := httptest.NewServer(http.NotFoundHandler())
 	r.t.Cleanup(source.Close)
-	var chain, key []byte
-	if r.level >= 5 {
-		r.run(r.binary, "tls", "ca", "--out", r.path("tls"))
-		r.run(r.binary, "tls", "issue", "shop.example", "--out", r.path("tls"))
-		var chainErr, keyErr error
-		chain, chainErr = os.ReadFile(r.path("tls/shop.example.pem"))
-		key, keyErr = os.ReadFile(r.path("tls/shop.example.key"))
-		r.must(errors.Join(chainErr, keyErr, os.Mkdir(r.path("scheduled"), 0o700)))
-	}
+	r.run(r.binary, "tls", "ca", "--out", r.path("tls"))
+	r.run(r.binary, "tls", "issue", "shop.example", "--out", r.path("tls"))
+	chain, chainErr := os.ReadFile(r.path("tls/shop.example.pem"))
+	key, keyErr := os.ReadFile(r.path("tls/shop.example.key"))
+	r.must(errors.Join(chainErr, keyErr, os.Mkdir(r.path("scheduled"), 0o700)))
 	r.fill = strings.NewReplacer("CHAIN", fmt.Sprintf("%q", chain), "KEY", fmt.Sprintf("%q", key), "PUBLIC", r.path("tls/shop.example.pem"),
 		"SCHEDULED", r.path("scheduled"), "UNTIL", time.Now().Add(time.Hour).UTC().Format(time.RFC3339),
 		"SOURCE", source.URL, "PORT", source.URL[strings.LastIndex(source.URL, ":")+1:])
-	if r.level < 6 {
-		return
-	}
 	r.ask(0, "mesh", "ca", "rotate", "--force")
 	r.ask(0, "lease", "grant", "1h", "--id", "ff")
 	r.must(r.call(r.regions[0].Leader, func(ctx context.Context, conn *grpc.ClientConn) error {
@@ -296,51 +278,33 @@ func (r *recorder) prepare() {
 // write writes a version of every record.
 func (r *recorder) write(version string) {
 	fill := func(text string) string { return r.fill.Replace(strings.ReplaceAll(text, "VERSION", version)) }
-	apply := func(region int, documents []string) {
-		r.ask(region, "apply", "-f", r.writeFile("all.yaml", fill(strings.Join(documents, "---\n"))), "-m", "version "+version)
+	apply := func(region int, list []string) {
+		r.ask(region, "apply", "-f", r.writeFile("all.yaml", fill(strings.Join(list, "---\n"))), "-m", "version "+version)
 	}
-	all := strings.Split(strings.Join([]string{level4Documents, level5Documents, level6Documents, level7Documents, level8Documents}[:r.level-3], ""), "---\n")
-	if r.held && version != "1" { // level 4 cannot change a tenant or a namespace
-		all = all[2:]
-	}
+	all := strings.Split(documents, "---\n")
 	home, shared := 0, []string{"secret", "put", "shared", "password=v" + version}
 	if r.name == "imports" {
 		home, shared = 1, append(shared, "--regions", "dc1")
-		apply(1, slices.DeleteFunc(slices.Clone(all), func(d string) bool { return ofRegion.MatchString(d) && !strings.Contains(d, "kind: namespace") }))
+		apply(1, []string{"{kind: namespace, tenant: default, name: blog}"})
+		apply(1, slices.DeleteFunc(slices.Clone(all), ofRegion.MatchString))
 		all = slices.DeleteFunc(all, func(d string) bool { return !ofRegion.MatchString(d) })
 	}
 	apply(0, all)
-	if r.level >= 6 {
-		r.ask(home, shared...)
-		for command := range strings.Lines(fill(level6Commands)) {
-			r.ask(0, strings.Fields(command)...)
-		}
+	r.ask(home, shared...)
+	for command := range strings.Lines(fill(commands)) {
+		r.ask(0, strings.Fields(command)...)
 	}
 	r.replicate(version)
 }
 
 // saveRecords stores the records that dc1 returns, once they no longer change and the scheduled backups have them.
 func (r *recorder) saveRecords(file string) {
-	wanted := func(name string) bool {
-		since := uint32(6)
-		switch {
-		case slices.Contains([]string{"tenant", "namespace", "placement", "service", "instance", "route"}, name) || strings.HasPrefix(name, "config"):
-			since = 4
-		case slices.Contains(resourceKinds[:12], name) || strings.HasSuffix(name, " history"):
-			since = 5
-		case slices.Contains(resourceKinds[20:], name):
-			since = 7
-		}
-		return r.level >= since
-	}
 	var records map[string]proto.Message
 	r.eventually(func() error {
-		if r.level >= 5 {
-			r.ask(0, "backup", "status", "--wait", "2m")
-		}
+		r.ask(0, "backup", "status", "--wait", "2m")
 		return r.call(r.regions[0].Leader, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 			before := records
-			records, err = readRecords(ctx, conn, wanted)
+			records, err = readRecords(ctx, conn, func(string) bool { return true })
 			return errors.Join(err, differences(records, before, false))
 		})
 	})

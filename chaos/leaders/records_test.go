@@ -60,7 +60,6 @@ type recordsRig struct {
 	// host and reserved are set if there are several regions. See reserve.
 	host     string
 	reserved []net.Listener
-	held     bool
 }
 
 func newRecordsRig(t *testing.T, binary string) *recordsRig {
@@ -187,7 +186,7 @@ func (r *recordsRig) call(address string, fn func(context.Context, *grpc.ClientC
 	if err != nil {
 		return err
 	}
-	if s.GetLeader() == "" || s.GetFeatureLevel() < s.GetVersionLevel() && !r.held {
+	if s.GetLeader() == "" || s.GetFeatureLevel() < s.GetVersionLevel() {
 		return fmt.Errorf("the leader is %q, and the feature level %d", s.GetLeader(), s.GetFeatureLevel())
 	}
 	return fn(ctx, conns[0])

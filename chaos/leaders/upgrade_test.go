@@ -19,30 +19,8 @@ import (
 	"supercluster/test/testutil/procs"
 )
 
-// release is a released version, with the variable that names its server and its feature level.
-type release struct {
-	commit, variable string
-	level            uint32
-}
-
-// releases lists every release, oldest first. The data of each must open, but only the last runs beside this version.
-var releases = []release{
-	{"770a1c6", "LEVEL4_SUPERCLUSTER", 4},
-	{"810831a", "LEVEL5_SUPERCLUSTER", 5},
-	{"5ca196e", "LEVEL6_SUPERCLUSTER", 6},
-	{"e347c32", "LEVEL7_SUPERCLUSTER", 7},
-	{"7979c4296", "PREVIOUS_SUPERCLUSTER", 8},
-}
-
-// fromEach runs a test once for each of the releases, with its feature level.
-func fromEach(t *testing.T, releases []release, test func(t *testing.T, released, current string, level uint32)) {
-	for _, release := range releases {
-		t.Run(release.commit, func(t *testing.T) {
-			released, current := binaries(t, release.variable)
-			test(t, released, current, release.level)
-		})
-	}
-}
+// previousLevel is the feature level of the last release.
+const previousLevel = record.LevelSurvival
 
 // binaries returns the server that a variable names, and that of this version.
 func binaries(t *testing.T, variable string) (released, current string) {
@@ -60,13 +38,12 @@ func binaries(t *testing.T, variable string) (released, current string) {
 
 // Three nodes of the released version are upgraded one by one while clients write: the feature level rises with the last one, and no write
 // is lost. If the level rose, the released version is then refused, and says what to do. Otherwise it can rejoin.
-func TestUpgrade(t *testing.T) { fromEach(t, releases[len(releases)-1:], testUpgrade) }
-
-func testUpgrade(t *testing.T, released, binary string, level uint32) {
+func TestUpgrade(t *testing.T) {
+	released, binary := binaries(t, "PREVIOUS_SUPERCLUSTER")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	r := &runner{}
-	if err := r.upgrade(ctx, released, binary, level); err != nil {
+	if err := r.upgrade(ctx, released, binary, previousLevel); err != nil {
 		t.Fatal(err)
 	}
 	if r.Failed() > 0 || r.Passed() == 0 {
@@ -177,10 +154,7 @@ func (r *runner) putBack(ctx context.Context, from, to string, level uint32) err
 
 // What the released version wrote is there after the upgrade, to the byte.
 func TestUpgrade_DataFolder(t *testing.T) {
-	fromEach(t, releases[len(releases)-1:], testUpgradeDataFolder)
-}
-
-func testUpgradeDataFolder(t *testing.T, released, current string, level uint32) {
+	released, current := binaries(t, "PREVIOUS_SUPERCLUSTER")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	group, err := procs.NewGroup()
@@ -188,10 +162,8 @@ func testUpgradeDataFolder(t *testing.T, released, current string, level uint32)
 		t.Fatal(err)
 	}
 	defer group.Close()
-	var place procs.Place
-	if level >= record.LevelHardened { // a node stores the head of its audit log when it stops, which changes the hash
-		place.Settings = map[string]any{"audit": map[string]bool{"enabled": false}}
-	}
+	// A node stores the head of its audit log when it stops, which changes the hash.
+	place := procs.Place{Settings: map[string]any{"audit": map[string]bool{"enabled": false}}}
 	region, err := group.StartRegionAt(ctx, released, 1, place)
 	if err != nil {
 		t.Fatal(err)

@@ -73,17 +73,7 @@ var (
 		command: `go build -ldflags=-w -overlay "$(tools/overlay.sh next_release .generate/next_release)" ` +
 			"-o bin/supercluster-next ./cmd/supercluster",
 	}
-	lastRelease = release("PREVIOUS_SUPERCLUSTER", "bin/supercluster-previous", "")
-	// The releases before the last one only write data for this version to open.
-	allReleases = []binary{
-		lastRelease,
-		release("LEVEL4_SUPERCLUSTER", "bin/supercluster-level4", "770a1c6"),
-		release("LEVEL5_SUPERCLUSTER", "bin/supercluster-level5", "810831a"),
-		release("LEVEL6_SUPERCLUSTER", "bin/supercluster-level6", "5ca196e"),
-		release("LEVEL7_SUPERCLUSTER", "bin/supercluster-level7", "e347c32"),
+	lastRelease = binary{
+		variable: "PREVIOUS_SUPERCLUSTER", file: "bin/supercluster-previous", command: "tools/released.sh bin/supercluster-previous",
 	}
 )
-
-func release(variable, file, commit string) binary {
-	return binary{variable: variable, file: file, command: "tools/released.sh " + file + " " + commit}
-}

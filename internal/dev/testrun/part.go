@@ -105,10 +105,10 @@ func expand(text string) string {
 	})
 }
 
-// locations returns the variables that name the server, the releases and the given binaries. A later one replaces an earlier one.
+// locations returns the variables that name the server, the last release and the given binaries. A later one replaces an earlier one.
 func locations(built []binary) []string {
 	var env []string
-	for _, b := range slices.Concat([]binary{currentServer}, allReleases, built) {
+	for _, b := range slices.Concat([]binary{currentServer, lastRelease}, built) {
 		if b.variable != "" {
 			env = append(env, b.variable+"="+expand("$PWD/"+b.file))
 		}

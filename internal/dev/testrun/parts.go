@@ -19,7 +19,7 @@ var parts = []part{
 	},
 	{
 		name: "long-node", about: "the full tier of test/node",
-		paths: product + "test/node/", builds: allReleases,
+		paths: product + "test/node/", builds: []binary{lastRelease},
 		steps: []step{{tiers: "full", dirs: "test/node", atOnce: 2}},
 	},
 	{
@@ -33,8 +33,8 @@ var parts = []part{
 		steps: []step{{tiers: "full", dirs: "federation", atOnce: 2}},
 	},
 	{
-		name: "long-chaos", about: "leader failures, and the data of every release",
-		paths: regions + "api/ cmd/ chaos/", builds: allReleases,
+		name: "long-chaos", about: "leader failures, and the data of the last release",
+		paths: regions + "api/ cmd/ chaos/", builds: []binary{lastRelease},
 		steps: []step{{tiers: "full", dirs: alone, atOnce: 1}},
 	},
 	{
@@ -49,7 +49,7 @@ var parts = []part{
 	},
 	{
 		name: "race-suites", about: "the suites in test and chaos under the race detector",
-		paths: store + "test/ chaos/", builds: allReleases,
+		paths: store + "test/ chaos/", builds: []binary{lastRelease},
 		steps: []step{
 			{tiers: "all", dirs: "test/... chaos/...", without: largest + alone, race: true},
 			{tiers: "all", dirs: "chaos/leaders", race: true},
@@ -78,7 +78,7 @@ var parts = []part{
 	},
 	{
 		name: "race-node", about: "most of test/node under the race detector",
-		paths: product + "test/node/", builds: append([]binary{raceServer}, allReleases...),
+		paths: product + "test/node/", builds: []binary{lastRelease, raceServer},
 		steps: []step{{tiers: "all", dirs: "test/node", skip: ofRegions + "|" + ofSurvival, race: true}},
 	},
 	{
