@@ -5463,7 +5463,7 @@ paths:
                   description: |-
                     Set by a process that drains its own instance. Heartbeats then report the instance as unknown,
                      so that another process with the same ID registers it again. It has no effect on an instance
-                     that is already draining without it, or below feature level 7.
+                     that is already draining without it.
                   schema:
                     type: boolean
             responses:
@@ -7016,13 +7016,13 @@ components:
                     description: |-
                         Makes the sidecars of the target service enforce the policy, for every caller. They do not check
                          requests again that come from a gateway with a workload identity and a route to the service.
-                         Requires a service as the target, and feature level 8.
+                         Requires a service as the target.
                          Default: `false`, so that only gateways and the proxies of callers enforce it.
                 consumer_namespace:
                     type: string
                     description: |-
                         The namespace whose consumers `api_key` and `basic` accept. Cannot be combined with `login`.
-                         Requires feature level 8, and the permission to discover the consumers of that namespace.
+                         Requires the permission to discover the consumers of that namespace.
                          Default: the policy's namespace.
                          Limit: a DNS label of at most 63 characters.
             description: |-
@@ -7636,22 +7636,22 @@ components:
                     type: integer
                     description: |-
                         Responds to this share of the requests with a status, instead of forwarding them to a service. In a
-                         listener's `forward`, the share of the connections is closed. Requires feature level 7.
+                         listener's `forward`, the share of the connections is closed.
                          Limit: 400 to 599.
                     format: uint32
                 request_headers:
                     allOf:
                         - $ref: '#/components/schemas/BackendHeaders'
-                    description: Changes to the headers of the requests that this backend receives. Requires feature level 7.
+                    description: Changes to the headers of the requests that this backend receives.
                 response_headers:
                     allOf:
                         - $ref: '#/components/schemas/BackendHeaders'
-                    description: Changes to the headers of this backend's responses. Requires feature level 7.
+                    description: Changes to the headers of this backend's responses.
                 connection:
                     allOf:
                         - $ref: '#/components/schemas/BackendConnection'
                     description: |-
-                        How the proxies connect to the instances. Requires feature level 7.
+                        How the proxies connect to the instances.
                          Default: as the definition of the service says.
             description: A service that receives a weighted share of a route's requests.
         BackendConnection:
@@ -7674,7 +7674,7 @@ components:
                     type: string
                     description: |-
                         How long an attempt to connect can take, including the TLS handshake. Not valid in a listener's
-                         `forward`. Requires feature level 8.
+                         `forward`.
                          Default: `2s`.
                          Limit: 1ms to 1h.
             description: The settings with which one route or listener connects to a service.
@@ -7913,8 +7913,7 @@ components:
                 user_set:
                     type: string
                     description: |-
-                        Accepts only the consumers whose `username` is `SET:NAME`, under the user name `NAME`. Requires
-                         feature level 8.
+                        Accepts only the consumers whose `username` is `SET:NAME`, under the user name `NAME`.
                          Default: the consumers whose user name has no colon.
                          Limit: a DNS label of at most 63 characters.
             description: HTTP basic authentication (RFC 7617).
@@ -8066,7 +8065,7 @@ components:
                     type: integer
                     description: |-
                         The maximum number of requests and TCP connections in flight to one instance. Requires the
-                         built-in proxy and feature level 7.
+                         built-in proxy.
                          Default: unlimited.
                          Limit: at least 1.
                     format: uint32
@@ -8076,7 +8075,7 @@ components:
                     description: |-
                         How long requests and TCP connections above `per_instance`, `requests` or `connections` wait for
                          the first instance with room. At most `pending` wait. `0s` disables the queue. Requires the
-                         built-in proxy and feature level 7.
+                         built-in proxy.
                          Default: `0s`.
                          Limit: 0s, or 1ms to 1h.
             description: |-
@@ -8635,7 +8634,7 @@ components:
                     description: |-
                         Also accepts clients whose certificate is not valid, and treats them as if they had none. Envoy
                          responds to them with status 403 on hosts whose policies could read the certificate. Requires
-                         `optional` and feature level 7.
+                         `optional`.
                          Default: `false`.
             description: Validation of client certificates.
         Collector:
@@ -8848,7 +8847,7 @@ components:
                     type: integer
                     description: |-
                         The number of requests above `max` that wait at each proxy for each counter, first in, first
-                         out. Requires the built-in proxy and feature level 7; Envoy rejects them at once.
+                         out. Requires the built-in proxy; Envoy rejects them at once.
                          Default: `0`.
                          Limit: at most 1,000,000.
                     format: uint32
@@ -8863,7 +8862,7 @@ components:
                     type: integer
                     description: |-
                         The status of the response to a rejected request. The most specific policy that sets it decides for
-                         all connection limits. Requires feature level 8.
+                         all connection limits.
                          Default: `429`.
                          Limit: 429 or 503.
                     format: uint32
@@ -8898,21 +8897,21 @@ components:
                     type: boolean
                     description: |-
                         Accepts any certificate, so anyone between the proxy and an instance can read and modify the traffic.
-                         Cannot be combined with `ca` or `names`. Requires feature level 8.
+                         Cannot be combined with `ca` or `names`.
                          Default: `false`.
                 certificate:
                     type: string
                     description: |-
                         The client certificate to present, which must be among the gateway's `backend_certificates`. Otherwise
-                         none is presented. Requires feature level 8.
+                         none is presented.
                          Default: the gateway's `backend_certificate`.
                          Limit: at most 63 characters.
                 through_sidecars:
                     type: boolean
                     description: |-
                         Also uses this TLS for instances with sidecars, inside the mutual TLS of the mesh. The port of the
-                         service must have the protocol `tcp`. Requires feature level 8 and the built-in proxy: Envoy does
-                         not call those instances.
+                         service must have the protocol `tcp`. Requires the built-in proxy: Envoy does not call those
+                         instances.
                          Default: `false`.
             description: How a proxy verifies the instances of a backend.
         ConsulCheck:
@@ -9112,9 +9111,9 @@ components:
                 password_hash:
                     type: string
                     description: |-
-                        The bcrypt hash of the password, as generated by `htpasswd -B`. From feature level 7, the weaker
-                         apr1 hashes that `htpasswd` generates by default are accepted with a warning, and from level 8 `{SHA}` hashes.
-                         Limit: a bcrypt cost of 4 to 14. A cost above 12 requires feature level 8.
+                        The bcrypt hash of the password, as generated by `htpasswd -B`. The weaker apr1 hashes that `htpasswd`
+                         generates by default, and `{SHA}` hashes, are accepted with a warning.
+                         Limit: a bcrypt cost of 4 to 14.
                 disabled:
                     type: boolean
                     description: |-
@@ -9252,7 +9251,7 @@ components:
                     type: boolean
                     description: |-
                         Allows `credentials` together with the origin `*`. Every site can then read the responses that a
-                         user's browser receives. Requires feature level 7.
+                         user's browser receives.
                          Default: `false`.
             description: |-
                 Cross-origin resource sharing, which lets web pages from other origins read responses. The proxy
@@ -10122,8 +10121,8 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/PageSource'
                     description: |-
-                        A service whose response replaces the error. `body` is sent if that fails. Requires the built-in proxy
-                         and feature level 8.
+                        A service whose response replaces the error. `body` is sent if that fails. Requires the built-in
+                         proxy.
             description: A replacement for error responses. Exactly one of `body`, `file` and `redirect` must be set.
         EtcdDiscovery:
             type: object
@@ -10691,27 +10690,26 @@ components:
                     type: boolean
                     description: |-
                         Sends all request headers to an HTTP service, except those that describe the connection or the
-                         length of the body. An empty value in `headers` omits that header. Requires `path` and feature
-                         level 7.
+                         length of the body. An empty value in `headers` omits that header. Requires `path`.
                          Default: `false`.
                 origin:
                     type: string
                     description: |-
                         The scheme, host and optional port of an HTTP service that is not in the registry, such as
                          `https://sso.example`. The proxy does not connect to loopback or link-local addresses, or to metadata
-                         services. Requires `path`, the built-in proxy and feature level 8.
+                         services. Requires `path` and the built-in proxy.
                          Limit: at most 300 characters.
                 namespace:
                     type: string
                     description: |-
-                        The namespace of the service. Requires feature level 8, and the permission to discover the service.
+                        The namespace of the service. Requires the permission to discover the service.
                          Default: the policy's namespace.
                          Limit: a DNS label of at most 63 characters.
                 drop_credentials:
                     type: boolean
                     description: |-
                         Removes the client's `authorization` and `cookie` after the check if `take` lists them, even if the
-                         response has none. Requires `path` and feature level 8.
+                         response has none. Requires `path`.
                          Default: `false`.
             description: A service that allows or denies each request based on its headers.
         FailoverPolicy:
@@ -11343,14 +11341,13 @@ components:
                     items:
                         $ref: '#/components/schemas/Backend'
                     description: |-
-                        Splits the connections among several services by weight, instead of `service` and `port`. Requires
-                         feature level 7.
+                        Splits the connections among several services by weight, instead of `service` and `port`.
                          Limit: at most 16 entries, without `region` or changes to headers.
                 passthrough:
                     type: boolean
                     description: |-
                         Forwards these connections without terminating TLS. Only valid on a `tls` or `https` listener without
-                         `clients` and `min_tls_version`. Requires feature level 7.
+                         `clients` and `min_tls_version`.
                          Default: `false`.
             description: Forwards the connections of a listener to a service.
         Frontend:
@@ -11502,14 +11499,13 @@ components:
                 explicit_routes:
                     type: boolean
                     description: |-
-                        Serves only the routes that name one of the gateway's listeners in `listeners`. Requires feature
-                         level 7.
+                        Serves only the routes that name one of the gateway's listeners in `listeners`.
                          Default: `false`.
                 backend_certificate:
                     type: string
                     description: |-
                         The name of a `certificate` resource that the proxies present to backends with `connection.tls`,
-                         except for those of other tenants. Requires `proxies` and feature level 7.
+                         except for those of other tenants. Requires `proxies`.
                          Default: no client certificate.
                          Limit: at most 63 characters.
                 backend_certificates:
@@ -11518,7 +11514,7 @@ components:
                         type: string
                     description: |-
                         The names of the `certificate` resources that a backend can select with `connection.tls.certificate`.
-                         Requires `proxies` and feature level 8.
+                         Requires `proxies`.
                          Limit: at most 256 entries of up to 63 characters.
             description: |-
                 A gateway defines the listeners of the proxies that are started with its name
@@ -11581,7 +11577,7 @@ components:
                         $ref: '#/components/schemas/Forward'
                     description: |-
                         The services that receive the connections. Must be set for `tls`, `passthrough`, `tcp` and
-                         `udp`. For `https`, each entry needs `hosts` and `passthrough`, which requires feature level 8.
+                         `udp`. For `https`, each entry needs `hosts` and `passthrough`.
                          Limit: at most 256 entries; 1 for `tcp` and `udp`.
                 trusted_hops:
                     type: integer
@@ -11658,13 +11654,13 @@ components:
                     description: |-
                         Limits `normalize_slashes` to routing and policies: a service receives `%2F` and `//` as the client
                          sent them, unless the route rewrites the path or the query. `%5C` is then not a slash. Requires
-                         `normalize_slashes` and feature level 7.
+                         `normalize_slashes`.
                          Default: `false`.
                 max_connections:
                     type: integer
                     description: |-
                         The maximum number of open client connections at each proxy. Further connections wait in the
-                         kernel's accept queue. Not valid for `udp`. Requires the built-in proxy and feature level 7.
+                         kernel's accept queue. Not valid for `udp`. Requires the built-in proxy.
                          Default: as many as the limit on open files allows.
                     format: uint32
                 separate_hosts:
@@ -11674,22 +11670,21 @@ components:
                     description: |-
                         Exact host names, wildcards or `*`, whose requests must not share a connection. If the most specific
                          entry for the host of a request is not that for the server name (SNI) of its connection, the
-                         response has status 421, and the client opens another connection. Only valid for `https`. Requires
-                         feature level 7.
+                         response has status 421, and the client opens another connection. Only valid for `https`.
                          Limit: at most 256 entries of up to 253 characters.
                 keep_header_case:
                     type: boolean
                     description: |-
                         Keeps the letter case of the header names in requests, such as `SOAPAction`, if both the client and the
                          instance use HTTP/1. For responses, set the same field of the service. Only valid for `http` and
-                         `https`. Requires feature level 8.
+                         `https`.
                          Default: `false`, so names are sent in lower case.
                 expected_responses:
                     type: integer
                     description: |-
                         The number of datagrams with which the service answers each datagram of a client, such as `1` for DNS
                          or `0` for syslog. A session ends as soon as all have arrived. Only valid for `udp`. Requires the
-                         built-in proxy and feature level 8.
+                         built-in proxy.
                          Default: a session lasts until `idle_timeout`.
                          Limit: at most 65535.
                     format: uint32
@@ -11698,7 +11693,7 @@ components:
                         - $ref: '#/components/schemas/ListenerACME'
                     description: |-
                         Obtains and renews a certificate for each host that the listener serves, in place of `certificates` or
-                         beside them. Only valid for `https` and `tls`. Requires feature level 8.
+                         beside them. Only valid for `https` and `tls`.
                 client_cas:
                     type: object
                     additionalProperties:
@@ -11707,7 +11702,7 @@ components:
                         Asks the clients of some server names (SNI) for a certificate. Each key is an exact name from
                          `separate_hosts`, and its value has the CA certificates in PEM format. An invalid certificate is rejected.
                          Clients without one are accepted, so routes must require the header `x-forwarded-client-cert`. Cannot be
-                         combined with `clients` or `http3`. Requires feature level 8.
+                         combined with `clients` or `http3`.
                          Limit: at most 256 entries.
             description: A port on which the proxies of a gateway listen.
         GetApplySetResponse:
@@ -12433,7 +12428,7 @@ components:
                     type: boolean
                     description: |-
                         Makes the cookie name an instance, so that a session stays there when instances are added. Requires
-                         `ttl` and feature level 8. Envoy hashes the cookie instead.
+                         `ttl`. Envoy hashes the cookie instead.
                          Default: `false`.
             description: |-
                 The request attribute that is hashed for session affinity. The first of `header`, `cookie` and
@@ -12859,8 +12854,8 @@ components:
                     type: string
                     description: |-
                         The service of the same namespace that the instance's sidecar runs as, if that is not `service`.
-                         One sidecar then serves the instances with this ID in several services. Requires `sidecar_port`,
-                         feature level 8, and the permission to register an instance with this ID in that service too.
+                         One sidecar then serves the instances with this ID in several services. Requires `sidecar_port`
+                         and the permission to register an instance with this ID in that service too.
                          Default: the sidecar runs as `service`.
                          Limit: a DNS label of at most 63 characters.
             description: |-
@@ -13627,7 +13622,7 @@ components:
                     type: string
                     description: |-
                         The service account, as `NAMESPACE/NAME`. `NAMESPACE/NAME/UID` selects only its tokens that are
-                         bound to the pod with that UID, and requires feature level 8.
+                         bound to the pod with that UID.
                          Required.
             description: Selects a Kubernetes service account.
         Lease:
@@ -14605,22 +14600,22 @@ components:
                     description: 'The caller''s role: `proxy`, `reader` or `operator`.'
                 mesh:
                     type: boolean
-                    description: True if the region can issue workload identities. A server of an earlier release never sets it.
+                    description: True if the region can issue workload identities.
                 mesh_problem:
                     type: string
                     description: The reason why `mesh` is false, if the server knows one.
                 transparent:
                     type: boolean
-                    description: True if every server of the region supports transparent sidecars. A server of an earlier release never sets it.
+                    description: True if every server of the region supports transparent sidecars.
                 sidecar_stats_interval:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: |-
                         How often a new sidecar should report its statistics. It grows with the number of sidecars in
-                         the region. Unset, which means 5 s, while the region has a server of an earlier release.
+                         the region.
                 guests:
                     type: boolean
-                    description: True if the server can serve the proxies of other regions. A server of an earlier release never sets it.
+                    description: True if the server can serve the proxies of other regions.
                 mesh_problem_reason:
                     type: string
                     description: The reason code of `mesh_problem`, if it has one.
@@ -14663,9 +14658,7 @@ components:
                     description: The member's server certificate. Absent without TLS, or if the member does not respond.
                 role:
                     type: string
-                    description: |-
-                        One of `voter`, `joining`, `standby` and `leaving`. Empty in responses from earlier versions,
-                         in which all members vote.
+                    description: One of `voter`, `joining`, `standby` and `leaving`.
                 progress:
                     type: string
                     description: For a joining or leaving member, its progress or the condition that it is waiting for.
@@ -14883,14 +14876,13 @@ components:
                 keep_host:
                     type: boolean
                     description: |-
-                        Sends the Host header unchanged instead of appending `-shadow` to the host name. Requires
-                         feature level 6.
+                        Sends the Host header unchanged instead of appending `-shadow` to the host name.
                          Default: `false`.
                 connection:
                     allOf:
                         - $ref: '#/components/schemas/BackendConnection'
                     description: |-
-                        How the proxies connect to the instances. Requires feature level 7.
+                        How the proxies connect to the instances.
                          Default: as the definition of the service says.
             description: Request mirroring. The proxy sends copies of requests to a service and discards its responses.
         MountSecretsRequest:
@@ -15047,14 +15039,14 @@ components:
                     description: |-
                         Applies Vault's rule to the Vault paths of this namespace: whoever can write policies, roles or
                          tokens there can grant capabilities that they do not have. Changing it requires an administrator
-                         of the tenant. Requires feature level 8.
+                         of the tenant.
                 survive:
                     type: integer
                     description: |-
                         The largest failure that costs no write and needs no operator. With `region`, a group of
                          regions stores the namespace. `supercluster apply` changes the setting with `SetSurvival`, and
                          needs `--allow-survive-node` to turn it off. Other calls accept only its current value.
-                         Responses omit `node`. Requires feature level 8.
+                         Responses omit `node`.
                          Default: no change.
                     format: enum
                 regions:
@@ -15109,7 +15101,7 @@ components:
                     type: integer
                     description: |-
                         The highest feature level of log entries that the node can apply. 0 if the node's version does
-                         not report it, which means level 4 or lower.
+                         not report it.
                     format: uint32
                 vault_address:
                     type: string
@@ -15189,7 +15181,7 @@ components:
                     type: boolean
                     description: |-
                         Counts only connection errors and timeouts as failures, whatever the status of a response. Cannot
-                         be combined with `ratio`. Requires feature level 7.
+                         be combined with `ratio`.
                          Default: `false`.
             description: |-
                 Outlier detection, which ejects individual failing instances while the others keep serving. A
@@ -15448,7 +15440,7 @@ components:
                     type: array
                     items:
                         type: string
-                    description: Empty if the region has no workload CA, or runs an earlier release.
+                    description: Empty if the region has no workload CA.
                 not_after:
                     type: string
                     description: The latest expiry time among its roots.
@@ -15567,20 +15559,19 @@ components:
                     type: boolean
                     description: |-
                         Changes the password of `role` itself, instead of creating a login for each version. The previous
-                         password stops working at once, so `overlap` must be `0s`. Requires feature level 8.
+                         password stops working at once, so `overlap` must be `0s`.
                 fallback_addresses:
                     type: array
                     items:
                         type: string
                     description: |-
-                        Further servers, which are tried in order if `address` is unreachable or read-only. Requires
-                         feature level 8.
+                        Further servers, which are tried in order if `address` is unreachable or read-only.
                          Limit: at most 7 entries.
                 connect_timeout:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: |-
-                        The time to wait for each server. Requires feature level 8.
+                        The time to wait for each server.
                          Default: `5s`.
                          Limit: 1s to 30s.
             description: |-
@@ -16322,7 +16313,7 @@ components:
                     type: string
                     description: |-
                         How long a request above the burst may wait for its turn. It is rejected only if it would have
-                         to wait longer. Requires the built-in proxy and feature level 7; Envoy rejects it at once.
+                         to wait longer. Requires the built-in proxy; Envoy rejects it at once.
                          Default: requests do not wait.
                          Limit: 1ms to 1h.
             description: A request rate, enforced with a token bucket.
@@ -16579,7 +16570,7 @@ components:
                 append_query:
                     type: boolean
                     description: |-
-                        Places the query parameters in `substitution` after those of the request. Requires feature level 7.
+                        Places the query parameters in `substitution` after those of the request.
                          Default: `false`.
             description: |-
                 An HTTP redirect. At least one field other than `status` must be set. The other parts of the URL,
@@ -16937,7 +16928,7 @@ components:
                     format: bytes
                 returns_peers:
                     type: boolean
-                    description: Whether the region returns the `signed_peers` of its peers. Release 0.4.0 does not.
+                    description: Whether the region returns the `signed_peers` of its peers.
             description: RegionSetup holds the federation settings of a region that are not in its placements or channels.
         RegionSubject:
             type: object
@@ -17315,8 +17306,7 @@ components:
                 author:
                     type: string
                     description: |-
-                        The principal that wrote this version. Below feature level 5, `author`, `time` and `message`
-                         are recorded only for config entries.
+                        The principal that wrote this version. Old records can lack `author`, `time` and `message`.
                          Output only.
                 time:
                     type: string
@@ -17542,7 +17532,7 @@ components:
                 append_query:
                     type: boolean
                     description: |-
-                        Places the query parameters in `substitution` after those of the request. Requires feature level 7.
+                        Places the query parameters in `substitution` after those of the request.
                          Default: `false`.
             description: |-
                 Changes to the path and host of a request before it is forwarded. At most one of `prefix`, `path`
@@ -17962,8 +17952,7 @@ components:
                     type: boolean
                     description: |-
                         Whether `prefix` matches only whole path segments. The server derives the value from the prefix
-                         on every write. It is false for routes written by release 0.1.0, which match every path that
-                         starts with the prefix.
+                         on every write. It is false for some old routes, which match every path that starts with the prefix.
                          Output only.
                 match:
                     allOf:
@@ -18035,21 +18024,19 @@ components:
                     items:
                         $ref: '#/components/schemas/Mirror'
                     description: |-
-                        Further services that receive copies of the requests, in addition to `mirror`. Requires feature
-                         level 7.
+                        Further services that receive copies of the requests, in addition to `mirror`.
                          Limit: at most 15 entries.
                 order:
                     type: string
                     description: |-
                         Among the routes of one host with the same priority, those with this field are tried first, in its
-                         lexicographic order and regardless of their conditions. Requires feature level 7.
+                         lexicographic order and regardless of their conditions.
                          Limit: at most 512 characters.
                 short_names:
                     type: boolean
                     description: |-
                         With the host `*`, also matches a sidecar's requests for hosts without a dot that are not the name
-                         of a service. This includes the requests for a service that has disappeared. Requires feature
-                         level 8.
+                         of a service. This includes the requests for a service that has disappeared.
                 upgrades:
                     type: array
                     items:
@@ -18057,8 +18044,8 @@ components:
                     description: |-
                         The protocols besides WebSocket to which an HTTP/1.1 client can switch its connection with the Upgrade
                          header, such as `spdy/3.1`, or `*` for any. They are stored in lower case. Policies do not see the
-                         traffic after the switch, so HTTP/2 and TLS are never allowed. Requires `to`, `service` or
-                         `backends`, and feature level 8.
+                         traffic after the switch, so HTTP/2 and TLS are never allowed. Requires `to` and `service` or
+                         `backends`.
                          Default: only WebSocket.
                          Limit: at most 16 entries of up to 64 characters.
                 to:
@@ -18774,7 +18761,7 @@ components:
                     type: boolean
                     description: |-
                         True if `expires` came from the `ttl` of the secret, and false if the write specified it. Absent
-                         if the version does not expire, or was written below feature level 7.
+                         if the version does not expire, and in some old versions.
             description: SecretVersion describes one version of a secret.
         SecretsStatus:
             type: object
@@ -18829,8 +18816,8 @@ components:
                         type: string
                     description: |-
                         Reserves the certificate for these exact server names (SNI), for which it is preferred to all others.
-                         Only valid for `https` without `http3` and `acme`, and not for the first certificate. Requires feature
-                         level 8 and the built-in proxy: Envoy does not serve the certificate.
+                         Only valid for `https` without `http3` and `acme`, and not for the first certificate. Requires the
+                         built-in proxy: Envoy does not serve the certificate.
                          Default: the names for which it is valid.
                          Limit: at most 256 names in a listener.
             description: |-
@@ -18955,21 +18942,21 @@ components:
                     type: boolean
                     description: |-
                         Gives each client connection its own connections to the instances. Set it for a service that
-                         authenticates connections instead of requests, as NTLM does. Requires feature level 7.
+                         authenticates connections instead of requests, as NTLM does.
                          Default: `false`.
                 idle_timeout:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: |-
                         How long a proxy keeps an unused HTTP connection to an instance. Keep it below the time after which the
-                         instances close such connections. Requires feature level 8.
+                         instances close such connections.
                          Default: `4s` for HTTP/1.1, and `1m` for HTTP/2 and gRPC.
                          Limit: 100ms to 24h.
                 keep_header_case:
                     type: boolean
                     description: |-
                         Keeps the letter case of the header names in responses, if both the instance and the client use HTTP/1.
-                         For requests, set the same field of the gateway's listener. Requires feature level 8.
+                         For requests, set the same field of the gateway's listener.
                          Default: `false`, so names are sent in lower case.
                 remove:
                     type: array
@@ -20502,7 +20489,7 @@ components:
                 forward_body:
                     type: integer
                     description: |-
-                        How request bodies are forwarded. Requires feature level 7.
+                        How request bodies are forwarded.
                          Default: `stream`.
                     format: enum
                 buffer_responses:
@@ -20510,8 +20497,7 @@ components:
                     description: |-
                         Reads responses ahead of a slow client, into memory and temporary files, so that the instance can finish.
                          The client receives each part as soon as it can. gRPC calls, upgraded connections, server-sent events
-                         and responses with `X-Accel-Buffering: no` are only streamed. Requires the built-in proxy and feature
-                         level 8.
+                         and responses with `X-Accel-Buffering: no` are only streamed. Requires the built-in proxy.
                          Default: `false`.
             description: |-
                 A transform policy modifies requests and responses. At least one setting must be present. A
@@ -21467,7 +21453,7 @@ tags:
     - name: ApplySetService
       description: |-
         ApplySetService records which set each resource belongs to. It never writes or deletes the resources
-         themselves. Sets stay in the responding region, and require feature level 7. Every call can be repeated.
+         themselves. Sets stay in the responding region. Every call can be repeated.
     - name: AuditService
       description: AuditService reads the audit logs of the nodes of a region.
     - name: BackupService

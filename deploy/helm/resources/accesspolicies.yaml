@@ -145,9 +145,9 @@ spec:
                       type: string
                     user_set:
                       description: 'Accepts only the consumers whose `username` is
-                        `SET:NAME`, under the user name `NAME`. Requires feature level
-                        8. Default: the consumers whose user name has no colon. Limit:
-                        a DNS label of at most 63 characters.'
+                        `SET:NAME`, under the user name `NAME`. Default: the consumers
+                        whose user name has no colon. Limit: a DNS label of at most
+                        63 characters.'
                       nullable: true
                       type: string
                   type: object
@@ -231,7 +231,7 @@ spec:
                     drop_credentials:
                       description: 'Removes the client''s `authorization` and `cookie`
                         after the check if `take` lists them, even if the response
-                        has none. Requires `path` and feature level 8. Default: `false`.'
+                        has none. Requires `path`. Default: `false`.'
                       nullable: true
                       type: boolean
                     headers:
@@ -250,10 +250,9 @@ spec:
                       nullable: true
                       type: string
                     namespace:
-                      description: 'The namespace of the service. Requires feature
-                        level 8, and the permission to discover the service. Default:
-                        the policy''s namespace. Limit: a DNS label of at most 63
-                        characters.'
+                      description: 'The namespace of the service. Requires the permission
+                        to discover the service. Default: the policy''s namespace.
+                        Limit: a DNS label of at most 63 characters.'
                       nullable: true
                       type: string
                     on_error:
@@ -268,8 +267,8 @@ spec:
                       description: 'The scheme, host and optional port of an HTTP
                         service that is not in the registry, such as `https://sso.example`.
                         The proxy does not connect to loopback or link-local addresses,
-                        or to metadata services. Requires `path`, the built-in proxy
-                        and feature level 8. Limit: at most 300 characters.'
+                        or to metadata services. Requires `path` and the built-in
+                        proxy. Limit: at most 300 characters.'
                       nullable: true
                       type: string
                     path:
@@ -296,7 +295,7 @@ spec:
                       description: 'Sends all request headers to an HTTP service,
                         except those that describe the connection or the length of
                         the body. An empty value in `headers` omits that header. Requires
-                        `path` and feature level 7. Default: `false`.'
+                        `path`. Default: `false`.'
                       nullable: true
                       type: boolean
                     service:

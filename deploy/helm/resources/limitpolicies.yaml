@@ -94,8 +94,8 @@ spec:
                     queue:
                       description: 'The number of requests above `max` that wait at
                         each proxy for each counter, first in, first out. Requires
-                        the built-in proxy and feature level 7; Envoy rejects them
-                        at once. Default: `0`. Limit: at most 1,000,000.'
+                        the built-in proxy; Envoy rejects them at once. Default: `0`.
+                        Limit: at most 1,000,000.'
                       nullable: true
                       type: integer
                     queue_timeout:
@@ -107,8 +107,7 @@ spec:
                     status:
                       description: 'The status of the response to a rejected request.
                         The most specific policy that sets it decides for all connection
-                        limits. Requires feature level 8. Default: `429`. Limit: 429
-                        or 503.'
+                        limits. Default: `429`. Limit: 429 or 503.'
                       nullable: true
                       type: integer
                   required:
@@ -152,9 +151,8 @@ spec:
                       delay:
                         description: 'How long a request above the burst may wait
                           for its turn. It is rejected only if it would have to wait
-                          longer. Requires the built-in proxy and feature level 7;
-                          Envoy rejects it at once. Default: requests do not wait.
-                          Limit: 1ms to 1h.'
+                          longer. Requires the built-in proxy; Envoy rejects it at
+                          once. Default: requests do not wait. Limit: 1ms to 1h.'
                         nullable: true
                         type: string
                       key:

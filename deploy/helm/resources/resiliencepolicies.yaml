@@ -72,8 +72,7 @@ spec:
                         persistent:
                           description: 'Makes the cookie name an instance, so that
                             a session stays there when instances are added. Requires
-                            `ttl` and feature level 8. Envoy hashes the cookie instead.
-                            Default: `false`.'
+                            `ttl`. Envoy hashes the cookie instead. Default: `false`.'
                           nullable: true
                           type: boolean
                         source:
@@ -136,16 +135,15 @@ spec:
                       type: integer
                     per_instance:
                       description: 'The maximum number of requests and TCP connections
-                        in flight to one instance. Requires the built-in proxy and
-                        feature level 7. Default: unlimited. Limit: at least 1.'
+                        in flight to one instance. Requires the built-in proxy. Default:
+                        unlimited. Limit: at least 1.'
                       nullable: true
                       type: integer
                     queue_timeout:
                       description: 'How long requests and TCP connections above `per_instance`,
                         `requests` or `connections` wait for the first instance with
                         room. At most `pending` wait. `0s` disables the queue. Requires
-                        the built-in proxy and feature level 7. Default: `0s`. Limit:
-                        0s, or 1ms to 1h.'
+                        the built-in proxy. Default: `0s`. Limit: 0s, or 1ms to 1h.'
                       nullable: true
                       type: string
                     requests:
@@ -218,7 +216,7 @@ spec:
                     ignore_responses:
                       description: 'Counts only connection errors and timeouts as
                         failures, whatever the status of a response. Cannot be combined
-                        with `ratio`. Requires feature level 7. Default: `false`.'
+                        with `ratio`. Default: `false`.'
                       nullable: true
                       type: boolean
                     max_ejected:

@@ -54,8 +54,7 @@ spec:
                     and temporary files, so that the instance can finish. The client
                     receives each part as soon as it can. gRPC calls, upgraded connections,
                     server-sent events and responses with `X-Accel-Buffering: no`
-                    are only streamed. Requires the built-in proxy and feature level
-                    8. Default: `false`.'
+                    are only streamed. Requires the built-in proxy. Default: `false`.'
                   nullable: true
                   type: boolean
                 cache:
@@ -128,7 +127,7 @@ spec:
                     any_origin_credentials:
                       description: 'Allows `credentials` together with the origin
                         `*`. Every site can then read the responses that a user''s
-                        browser receives. Requires feature level 7. Default: `false`.'
+                        browser receives. Default: `false`.'
                       nullable: true
                       type: boolean
                     credentials:
@@ -197,8 +196,7 @@ spec:
                         type: string
                       from:
                         description: A service whose response replaces the error.
-                          `body` is sent if that fails. Requires the built-in proxy
-                          and feature level 8.
+                          `body` is sent if that fails. Requires the built-in proxy.
                         nullable: true
                         properties:
                           headers:
@@ -301,8 +299,7 @@ spec:
                       type: string
                   type: object
                 forward_body:
-                  description: 'How request bodies are forwarded. Requires feature
-                    level 7. Default: `stream`.'
+                  description: 'How request bodies are forwarded. Default: `stream`.'
                   enum:
                     - stream
                     - buffer

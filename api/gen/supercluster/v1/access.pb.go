@@ -86,11 +86,11 @@ type Access struct {
 	Deny []*AccessRule `protobuf:"bytes,12,rep,name=deny,proto3" json:"deny,omitempty"`
 	// Makes the sidecars of the target service enforce the policy, for every caller. They do not check
 	// requests again that come from a gateway with a workload identity and a route to the service.
-	// Requires a service as the target, and feature level 8.
+	// Requires a service as the target.
 	// Default: `false`, so that only gateways and the proxies of callers enforce it.
 	AtDestination bool `protobuf:"varint,17,opt,name=at_destination,json=atDestination,proto3" json:"at_destination,omitempty"`
 	// The namespace whose consumers `api_key` and `basic` accept. Cannot be combined with `login`.
-	// Requires feature level 8, and the permission to discover the consumers of that namespace.
+	// Requires the permission to discover the consumers of that namespace.
 	// Default: the policy's namespace.
 	// Limit: a DNS label of at most 63 characters.
 	ConsumerNamespace string `protobuf:"bytes,18,opt,name=consumer_namespace,json=consumerNamespace,proto3" json:"consumer_namespace,omitempty"`
@@ -516,8 +516,7 @@ type BasicAuth struct {
 	// Default: the name of the policy.
 	// Limit: at most 128 characters.
 	Realm string `protobuf:"bytes,1,opt,name=realm,proto3" json:"realm,omitempty"`
-	// Accepts only the consumers whose `username` is `SET:NAME`, under the user name `NAME`. Requires
-	// feature level 8.
+	// Accepts only the consumers whose `username` is `SET:NAME`, under the user name `NAME`.
 	// Default: the consumers whose user name has no colon.
 	// Limit: a DNS label of at most 63 characters.
 	UserSet       string `protobuf:"bytes,2,opt,name=user_set,json=userSet,proto3" json:"user_set,omitempty"`
@@ -715,21 +714,20 @@ type ExternalAuthorization struct {
 	// Limit: at most 32 entries.
 	Headers map[string]string `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Sends all request headers to an HTTP service, except those that describe the connection or the
-	// length of the body. An empty value in `headers` omits that header. Requires `path` and feature
-	// level 7.
+	// length of the body. An empty value in `headers` omits that header. Requires `path`.
 	// Default: `false`.
 	SendAll bool `protobuf:"varint,11,opt,name=send_all,json=sendAll,proto3" json:"send_all,omitempty"`
 	// The scheme, host and optional port of an HTTP service that is not in the registry, such as
 	// `https://sso.example`. The proxy does not connect to loopback or link-local addresses, or to metadata
-	// services. Requires `path`, the built-in proxy and feature level 8.
+	// services. Requires `path` and the built-in proxy.
 	// Limit: at most 300 characters.
 	Origin string `protobuf:"bytes,20,opt,name=origin,proto3" json:"origin,omitempty"`
-	// The namespace of the service. Requires feature level 8, and the permission to discover the service.
+	// The namespace of the service. Requires the permission to discover the service.
 	// Default: the policy's namespace.
 	// Limit: a DNS label of at most 63 characters.
 	Namespace string `protobuf:"bytes,12,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// Removes the client's `authorization` and `cookie` after the check if `take` lists them, even if the
-	// response has none. Requires `path` and feature level 8.
+	// response has none. Requires `path`.
 	// Default: `false`.
 	DropCredentials bool `protobuf:"varint,13,opt,name=drop_credentials,json=dropCredentials,proto3" json:"drop_credentials,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -1098,7 +1096,7 @@ var File_supercluster_v1_access_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/access.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xf5\x06\n" +
+	"\x1csupercluster/v1/access.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\x8d\a\n" +
 	"\x06Access\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -1118,7 +1116,7 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\x129\n" +
 	"\x04deny\x18\f \x03(\v2\x1b.supercluster.v1.AccessRuleB\b\xbaH\x05\x92\x01\x02\x10 R\x04deny\x12%\n" +
 	"\x0eat_destination\x18\x11 \x01(\bR\ratDestination\x126\n" +
-	"\x12consumer_namespace\x18\x12 \x01(\tB\a\xbaH\x04r\x02\x18?R\x11consumerNamespace\"\x84\x02\n" +
+	"\x12consumer_namespace\x18\x12 \x01(\tB\a\xbaH\x04r\x02\x18?R\x11consumerNamespaceJ\x06\b\xe8\a\x10\xe9\aJ\x06\b\xe9\a\x10\xea\aJ\x06\b\xea\a\x10\xeb\a\"\x84\x02\n" +
 	"\x03Jwt\x12 \n" +
 	"\x06issuer\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x06issuer\x12/\n" +
 	"\taudiences\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\bR\taudiences\x12\x1d\n" +

@@ -32,7 +32,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // ApplySetService records which set each resource belongs to. It never writes or deletes the resources
-// themselves. Sets stay in the responding region, and require feature level 7. Every call can be repeated.
+// themselves. Sets stay in the responding region. Every call can be repeated.
 type ApplySetServiceClient interface {
 	// StartApplySet begins a run, and creates the set if necessary. Calls of earlier runs then fail.
 	StartApplySet(ctx context.Context, in *StartApplySetRequest, opts ...grpc.CallOption) (*StartApplySetResponse, error)
@@ -97,7 +97,7 @@ func (c *applySetServiceClient) GetApplySet(ctx context.Context, in *GetApplySet
 // for forward compatibility.
 //
 // ApplySetService records which set each resource belongs to. It never writes or deletes the resources
-// themselves. Sets stay in the responding region, and require feature level 7. Every call can be repeated.
+// themselves. Sets stay in the responding region. Every call can be repeated.
 type ApplySetServiceServer interface {
 	// StartApplySet begins a run, and creates the set if necessary. Calls of earlier runs then fail.
 	StartApplySet(context.Context, *StartApplySetRequest) (*StartApplySetResponse, error)

@@ -3473,7 +3473,7 @@ type MemberApplication struct {
 	// The UIDs of the joining region's tenants, by the UIDs of the inviting region's. If it is empty,
 	// the inviting region only checks the request and returns the roster.
 	Tenants map[string]string `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The feature level of the joining region. Release 0.4.0 omits it.
+	// The feature level of the joining region.
 	FeatureLevel  uint32 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4988,8 +4988,8 @@ type ForwardedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the caller.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// The built-in role that the sender claims for this call, without a scope. Releases up to 0.2.0
-	// read nothing else, so it is `anonymous` unless it gives them only what the sender has allowed.
+	// The built-in role that the sender claims for this call, without a scope. It is `anonymous` unless
+	// it alone gives only what the sender has allowed.
 	Role      string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	Method    string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`

@@ -133,17 +133,16 @@ type Gateway struct {
 	// The region in which the resource was written, and the age of the local copy.
 	// Output only.
 	Source *Source `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
-	// Serves only the routes that name one of the gateway's listeners in `listeners`. Requires feature
-	// level 7.
+	// Serves only the routes that name one of the gateway's listeners in `listeners`.
 	// Default: `false`.
 	ExplicitRoutes bool `protobuf:"varint,8,opt,name=explicit_routes,json=explicitRoutes,proto3" json:"explicit_routes,omitempty"`
 	// The name of a `certificate` resource that the proxies present to backends with `connection.tls`,
-	// except for those of other tenants. Requires `proxies` and feature level 7.
+	// except for those of other tenants. Requires `proxies`.
 	// Default: no client certificate.
 	// Limit: at most 63 characters.
 	BackendCertificate string `protobuf:"bytes,9,opt,name=backend_certificate,json=backendCertificate,proto3" json:"backend_certificate,omitempty"`
 	// The names of the `certificate` resources that a backend can select with `connection.tls.certificate`.
-	// Requires `proxies` and feature level 8.
+	// Requires `proxies`.
 	// Limit: at most 256 entries of up to 63 characters.
 	BackendCertificates []string `protobuf:"bytes,10,rep,name=backend_certificates,json=backendCertificates,proto3" json:"backend_certificates,omitempty"`
 	unknownFields       protoimpl.UnknownFields
@@ -384,7 +383,7 @@ type GatewayListener struct {
 	// Default: `false`.
 	RedirectHttps bool `protobuf:"varint,8,opt,name=redirect_https,json=redirectHttps,proto3" json:"redirect_https,omitempty"`
 	// The services that receive the connections. Must be set for `tls`, `passthrough`, `tcp` and
-	// `udp`. For `https`, each entry needs `hosts` and `passthrough`, which requires feature level 8.
+	// `udp`. For `https`, each entry needs `hosts` and `passthrough`.
 	// Limit: at most 256 entries; 1 for `tcp` and `udp`.
 	Forward []*Forward `protobuf:"bytes,9,rep,name=forward,proto3" json:"forward,omitempty"`
 	// The number of proxies in front of this listener whose `x-forwarded-for` and `x-forwarded-proto`
@@ -431,37 +430,36 @@ type GatewayListener struct {
 	MinTlsVersion string `protobuf:"bytes,19,opt,name=min_tls_version,json=minTlsVersion,proto3" json:"min_tls_version,omitempty"`
 	// Limits `normalize_slashes` to routing and policies: a service receives `%2F` and `//` as the client
 	// sent them, unless the route rewrites the path or the query. `%5C` is then not a slash. Requires
-	// `normalize_slashes` and feature level 7.
+	// `normalize_slashes`.
 	// Default: `false`.
 	KeepSlashes bool `protobuf:"varint,20,opt,name=keep_slashes,json=keepSlashes,proto3" json:"keep_slashes,omitempty"`
 	// The maximum number of open client connections at each proxy. Further connections wait in the
-	// kernel's accept queue. Not valid for `udp`. Requires the built-in proxy and feature level 7.
+	// kernel's accept queue. Not valid for `udp`. Requires the built-in proxy.
 	// Default: as many as the limit on open files allows.
 	MaxConnections uint32 `protobuf:"varint,21,opt,name=max_connections,json=maxConnections,proto3" json:"max_connections,omitempty"`
 	// Exact host names, wildcards or `*`, whose requests must not share a connection. If the most specific
 	// entry for the host of a request is not that for the server name (SNI) of its connection, the
-	// response has status 421, and the client opens another connection. Only valid for `https`. Requires
-	// feature level 7.
+	// response has status 421, and the client opens another connection. Only valid for `https`.
 	// Limit: at most 256 entries of up to 253 characters.
 	SeparateHosts []string `protobuf:"bytes,22,rep,name=separate_hosts,json=separateHosts,proto3" json:"separate_hosts,omitempty"`
 	// Keeps the letter case of the header names in requests, such as `SOAPAction`, if both the client and the
 	// instance use HTTP/1. For responses, set the same field of the service. Only valid for `http` and
-	// `https`. Requires feature level 8.
+	// `https`.
 	// Default: `false`, so names are sent in lower case.
 	KeepHeaderCase bool `protobuf:"varint,23,opt,name=keep_header_case,json=keepHeaderCase,proto3" json:"keep_header_case,omitempty"`
 	// The number of datagrams with which the service answers each datagram of a client, such as `1` for DNS
 	// or `0` for syslog. A session ends as soon as all have arrived. Only valid for `udp`. Requires the
-	// built-in proxy and feature level 8.
+	// built-in proxy.
 	// Default: a session lasts until `idle_timeout`.
 	// Limit: at most 65535.
 	ExpectedResponses *uint32 `protobuf:"varint,24,opt,name=expected_responses,json=expectedResponses,proto3,oneof" json:"expected_responses,omitempty"`
 	// Obtains and renews a certificate for each host that the listener serves, in place of `certificates` or
-	// beside them. Only valid for `https` and `tls`. Requires feature level 8.
+	// beside them. Only valid for `https` and `tls`.
 	Acme *ListenerACME `protobuf:"bytes,25,opt,name=acme,proto3" json:"acme,omitempty"`
 	// Asks the clients of some server names (SNI) for a certificate. Each key is an exact name from
 	// `separate_hosts`, and its value has the CA certificates in PEM format. An invalid certificate is rejected.
 	// Clients without one are accepted, so routes must require the header `x-forwarded-client-cert`. Cannot be
-	// combined with `clients` or `http3`. Requires feature level 8.
+	// combined with `clients` or `http3`.
 	// Limit: at most 256 entries.
 	ClientCas     map[string]string `protobuf:"bytes,26,rep,name=client_cas,json=clientCas,proto3" json:"client_cas,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
@@ -774,8 +772,8 @@ type ServedCertificate struct {
 	// Limit: at most 1,024 characters.
 	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// Reserves the certificate for these exact server names (SNI), for which it is preferred to all others.
-	// Only valid for `https` without `http3` and `acme`, and not for the first certificate. Requires feature
-	// level 8 and the built-in proxy: Envoy does not serve the certificate.
+	// Only valid for `https` without `http3` and `acme`, and not for the first certificate. Requires the
+	// built-in proxy: Envoy does not serve the certificate.
 	// Default: the names for which it is valid.
 	// Limit: at most 256 names in a listener.
 	Hosts         []string `protobuf:"bytes,3,rep,name=hosts,proto3" json:"hosts,omitempty"`
@@ -846,7 +844,7 @@ type ClientCertificates struct {
 	Optional bool `protobuf:"varint,2,opt,name=optional,proto3" json:"optional,omitempty"`
 	// Also accepts clients whose certificate is not valid, and treats them as if they had none. Envoy
 	// responds to them with status 403 on hosts whose policies could read the certificate. Requires
-	// `optional` and feature level 7.
+	// `optional`.
 	// Default: `false`.
 	AcceptInvalid bool `protobuf:"varint,3,opt,name=accept_invalid,json=acceptInvalid,proto3" json:"accept_invalid,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -919,12 +917,11 @@ type Forward struct {
 	// Default: the default port.
 	// Limit: at most 63 characters.
 	Port string `protobuf:"bytes,3,opt,name=port,proto3" json:"port,omitempty"`
-	// Splits the connections among several services by weight, instead of `service` and `port`. Requires
-	// feature level 7.
+	// Splits the connections among several services by weight, instead of `service` and `port`.
 	// Limit: at most 16 entries, without `region` or changes to headers.
 	Backends []*Backend `protobuf:"bytes,4,rep,name=backends,proto3" json:"backends,omitempty"`
 	// Forwards these connections without terminating TLS. Only valid on a `tls` or `https` listener without
-	// `clients` and `min_tls_version`. Requires feature level 7.
+	// `clients` and `min_tls_version`.
 	// Default: `false`.
 	Passthrough   bool `protobuf:"varint,5,opt,name=passthrough,proto3" json:"passthrough,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1000,7 +997,7 @@ var File_supercluster_v1_gateway_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_gateway_proto_rawDesc = "" +
 	"\n" +
-	"\x1dsupercluster/v1/gateway.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\"\xcf\x04\n" +
+	"\x1dsupercluster/v1/gateway.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\"\xe7\x04\n" +
 	"\aGateway\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -1013,7 +1010,7 @@ const file_supercluster_v1_gateway_proto_rawDesc = "" +
 	"\x0fexplicit_routes\x18\b \x01(\bR\x0eexplicitRoutes\x128\n" +
 	"\x13backend_certificate\x18\t \x01(\tB\a\xbaH\x04r\x02\x18?R\x12backendCertificate\x12D\n" +
 	"\x14backend_certificates\x18\n" +
-	" \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x80\x02\"\x06r\x04\x10\x01\x18?R\x13backendCertificates\"\xd6\x01\n" +
+	" \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x80\x02\"\x06r\x04\x10\x01\x18?R\x13backendCertificatesJ\x06\b\xe8\a\x10\xe9\aJ\x06\b\xe9\a\x10\xea\aJ\x06\b\xea\a\x10\xeb\a\"\xd6\x01\n" +
 	"\vServedHosts\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12*\n" +

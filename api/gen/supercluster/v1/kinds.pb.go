@@ -123,8 +123,7 @@ type Resource struct {
 	//	*Resource_Failover
 	//	*Resource_Frontend
 	Value isResource_Value `protobuf_oneof:"value"`
-	// The principal that wrote this version. Below feature level 5, `author`, `time` and `message`
-	// are recorded only for config entries.
+	// The principal that wrote this version. Old records can lack `author`, `time` and `message`.
 	// Output only.
 	Author string `protobuf:"bytes,100,opt,name=author,proto3" json:"author,omitempty"`
 	// The time at which this version was written.

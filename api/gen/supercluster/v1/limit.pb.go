@@ -323,7 +323,7 @@ type Rate struct {
 	// Limit: at most 8 entries of up to 63 characters.
 	Plans []string `protobuf:"bytes,5,rep,name=plans,proto3" json:"plans,omitempty"`
 	// How long a request above the burst may wait for its turn. It is rejected only if it would have
-	// to wait longer. Requires the built-in proxy and feature level 7; Envoy rejects it at once.
+	// to wait longer. Requires the built-in proxy; Envoy rejects it at once.
 	// Default: requests do not wait.
 	// Limit: 1ms to 1h.
 	Delay         *durationpb.Duration `protobuf:"bytes,6,opt,name=delay,proto3" json:"delay,omitempty"`
@@ -416,7 +416,7 @@ type ConnectionLimit struct {
 	// Limit: at most 4 entries of up to 128 characters.
 	Key []string `protobuf:"bytes,2,rep,name=key,proto3" json:"key,omitempty"`
 	// The number of requests above `max` that wait at each proxy for each counter, first in, first
-	// out. Requires the built-in proxy and feature level 7; Envoy rejects them at once.
+	// out. Requires the built-in proxy; Envoy rejects them at once.
 	// Default: `0`.
 	// Limit: at most 1,000,000.
 	Queue uint32 `protobuf:"varint,3,opt,name=queue,proto3" json:"queue,omitempty"`
@@ -425,7 +425,7 @@ type ConnectionLimit struct {
 	// Limit: 1ms to 1h.
 	QueueTimeout *durationpb.Duration `protobuf:"bytes,4,opt,name=queue_timeout,json=queueTimeout,proto3" json:"queue_timeout,omitempty"`
 	// The status of the response to a rejected request. The most specific policy that sets it decides for
-	// all connection limits. Requires feature level 8.
+	// all connection limits.
 	// Default: `429`.
 	// Limit: 429 or 503.
 	Status        uint32 `protobuf:"varint,5,opt,name=status,proto3" json:"status,omitempty"`

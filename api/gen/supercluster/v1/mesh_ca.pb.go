@@ -206,7 +206,7 @@ func (x *Authority) GetTrustedUntil() *timestamppb.Timestamp {
 type PeerTrust struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Region string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
-	// Empty if the region has no workload CA, or runs an earlier release.
+	// Empty if the region has no workload CA.
 	TrustDomains []string `protobuf:"bytes,2,rep,name=trust_domains,json=trustDomains,proto3" json:"trust_domains,omitempty"`
 	// The latest expiry time among its roots.
 	NotAfter *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=not_after,json=notAfter,proto3" json:"not_after,omitempty"`

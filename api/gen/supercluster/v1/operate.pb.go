@@ -928,8 +928,7 @@ type Member struct {
 	Self      bool                 `protobuf:"varint,6,opt,name=self,proto3" json:"self,omitempty"`
 	// The member's server certificate. Absent without TLS, or if the member does not respond.
 	Certificate *Certificate `protobuf:"bytes,7,opt,name=certificate,proto3" json:"certificate,omitempty"`
-	// One of `voter`, `joining`, `standby` and `leaving`. Empty in responses from earlier versions,
-	// in which all members vote.
+	// One of `voter`, `joining`, `standby` and `leaving`.
 	Role string `protobuf:"bytes,8,opt,name=role,proto3" json:"role,omitempty"`
 	// For a joining or leaving member, its progress or the condition that it is waiting for.
 	Progress      string `protobuf:"bytes,9,opt,name=progress,proto3" json:"progress,omitempty"`
@@ -2152,16 +2151,16 @@ type MakeBootstrapResponse struct {
 	Tls bool `protobuf:"varint,3,opt,name=tls,proto3" json:"tls,omitempty"`
 	// The caller's role: `proxy`, `reader` or `operator`.
 	Role string `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"`
-	// True if the region can issue workload identities. A server of an earlier release never sets it.
+	// True if the region can issue workload identities.
 	Mesh bool `protobuf:"varint,5,opt,name=mesh,proto3" json:"mesh,omitempty"`
 	// The reason why `mesh` is false, if the server knows one.
 	MeshProblem string `protobuf:"bytes,6,opt,name=mesh_problem,json=meshProblem,proto3" json:"mesh_problem,omitempty"`
-	// True if every server of the region supports transparent sidecars. A server of an earlier release never sets it.
+	// True if every server of the region supports transparent sidecars.
 	Transparent bool `protobuf:"varint,7,opt,name=transparent,proto3" json:"transparent,omitempty"`
 	// How often a new sidecar should report its statistics. It grows with the number of sidecars in
-	// the region. Unset, which means 5 s, while the region has a server of an earlier release.
+	// the region.
 	SidecarStatsInterval *durationpb.Duration `protobuf:"bytes,8,opt,name=sidecar_stats_interval,json=sidecarStatsInterval,proto3" json:"sidecar_stats_interval,omitempty"`
-	// True if the server can serve the proxies of other regions. A server of an earlier release never sets it.
+	// True if the server can serve the proxies of other regions.
 	Guests bool `protobuf:"varint,9,opt,name=guests,proto3" json:"guests,omitempty"`
 	// The reason code of `mesh_problem`, if it has one.
 	MeshProblemReason string `protobuf:"bytes,10,opt,name=mesh_problem_reason,json=meshProblemReason,proto3" json:"mesh_problem_reason,omitempty"`

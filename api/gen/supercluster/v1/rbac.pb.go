@@ -559,7 +559,7 @@ type KubernetesSubject struct {
 	// Required.
 	Cluster string `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// The service account, as `NAMESPACE/NAME`. `NAMESPACE/NAME/UID` selects only its tokens that are
-	// bound to the pod with that UID, and requires feature level 8.
+	// bound to the pod with that UID.
 	// Required.
 	Account       string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -926,7 +926,7 @@ type DeregisterInstanceRequest struct {
 	Options *WriteOptions        `protobuf:"bytes,6,opt,name=options,proto3" json:"options,omitempty"`
 	// Set by a process that drains its own instance. Heartbeats then report the instance as unknown,
 	// so that another process with the same ID registers it again. It has no effect on an instance
-	// that is already draining without it, or below feature level 7.
+	// that is already draining without it.
 	Handover      bool `protobuf:"varint,7,opt,name=handover,proto3" json:"handover,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -701,7 +701,7 @@ type Hash struct {
 	// Default: `false`.
 	Source bool `protobuf:"varint,4,opt,name=source,proto3" json:"source,omitempty"`
 	// Makes the cookie name an instance, so that a session stays there when instances are added. Requires
-	// `ttl` and feature level 8. Envoy hashes the cookie instead.
+	// `ttl`. Envoy hashes the cookie instead.
 	// Default: `false`.
 	Persistent    bool `protobuf:"varint,5,opt,name=persistent,proto3" json:"persistent,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1011,7 +1011,7 @@ type Outliers struct {
 	// Limit: at most 100.
 	MaxEjected uint32 `protobuf:"varint,5,opt,name=max_ejected,json=maxEjected,proto3" json:"max_ejected,omitempty"`
 	// Counts only connection errors and timeouts as failures, whatever the status of a response. Cannot
-	// be combined with `ratio`. Requires feature level 7.
+	// be combined with `ratio`.
 	// Default: `false`.
 	IgnoreResponses *bool `protobuf:"varint,6,opt,name=ignore_responses,json=ignoreResponses,proto3,oneof" json:"ignore_responses,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -1107,13 +1107,13 @@ type Bounds struct {
 	// Limit: at least 1.
 	Requests *uint32 `protobuf:"varint,3,opt,name=requests,proto3,oneof" json:"requests,omitempty"`
 	// The maximum number of requests and TCP connections in flight to one instance. Requires the
-	// built-in proxy and feature level 7.
+	// built-in proxy.
 	// Default: unlimited.
 	// Limit: at least 1.
 	PerInstance *uint32 `protobuf:"varint,4,opt,name=per_instance,json=perInstance,proto3,oneof" json:"per_instance,omitempty"`
 	// How long requests and TCP connections above `per_instance`, `requests` or `connections` wait for
 	// the first instance with room. At most `pending` wait. `0s` disables the queue. Requires the
-	// built-in proxy and feature level 7.
+	// built-in proxy.
 	// Default: `0s`.
 	// Limit: 0s, or 1ms to 1h.
 	QueueTimeout  *durationpb.Duration `protobuf:"bytes,5,opt,name=queue_timeout,json=queueTimeout,proto3" json:"queue_timeout,omitempty"`

@@ -794,12 +794,12 @@ type Namespace struct {
 	Id uint32 `protobuf:"varint,4,opt,name=id,proto3" json:"id,omitempty"`
 	// Applies Vault's rule to the Vault paths of this namespace: whoever can write policies, roles or
 	// tokens there can grant capabilities that they do not have. Changing it requires an administrator
-	// of the tenant. Requires feature level 8.
+	// of the tenant.
 	UnrestrictedVaultGrants bool `protobuf:"varint,5,opt,name=unrestricted_vault_grants,json=unrestrictedVaultGrants,proto3" json:"unrestricted_vault_grants,omitempty"`
 	// The largest failure that costs no write and needs no operator. With `region`, a group of
 	// regions stores the namespace. `supercluster apply` changes the setting with `SetSurvival`, and
 	// needs `--allow-survive-node` to turn it off. Other calls accept only its current value.
-	// Responses omit `node`. Requires feature level 8.
+	// Responses omit `node`.
 	// Default: no change.
 	Survive Survive `protobuf:"varint,6,opt,name=survive,proto3,enum=supercluster.v1.Survive" json:"survive,omitempty"`
 	// With `survive: region`, the regions that store the namespace, apart from the witness.
@@ -1026,16 +1026,16 @@ type Service struct {
 	// Default: no header.
 	ProxyProtocol ProxyProtocol `protobuf:"varint,9,opt,name=proxy_protocol,json=proxyProtocol,proto3,enum=supercluster.v1.ProxyProtocol" json:"proxy_protocol,omitempty"`
 	// Gives each client connection its own connections to the instances. Set it for a service that
-	// authenticates connections instead of requests, as NTLM does. Requires feature level 7.
+	// authenticates connections instead of requests, as NTLM does.
 	// Default: `false`.
 	PrivateConnections bool `protobuf:"varint,17,opt,name=private_connections,json=privateConnections,proto3" json:"private_connections,omitempty"`
 	// How long a proxy keeps an unused HTTP connection to an instance. Keep it below the time after which the
-	// instances close such connections. Requires feature level 8.
+	// instances close such connections.
 	// Default: `4s` for HTTP/1.1, and `1m` for HTTP/2 and gRPC.
 	// Limit: 100ms to 24h.
 	IdleTimeout *durationpb.Duration `protobuf:"bytes,18,opt,name=idle_timeout,json=idleTimeout,proto3" json:"idle_timeout,omitempty"`
 	// Keeps the letter case of the header names in responses, if both the instance and the client use HTTP/1.
-	// For requests, set the same field of the gateway's listener. Requires feature level 8.
+	// For requests, set the same field of the gateway's listener.
 	// Default: `false`, so names are sent in lower case.
 	KeepHeaderCase bool `protobuf:"varint,19,opt,name=keep_header_case,json=keepHeaderCase,proto3" json:"keep_header_case,omitempty"`
 	// Confirms that the write removes a setting: `tls`. A write that omits `tls` is rejected if the stored
@@ -1302,8 +1302,8 @@ type Instance struct {
 	// Output only.
 	Handover *bool `protobuf:"varint,29,opt,name=handover,proto3,oneof" json:"handover,omitempty"`
 	// The service of the same namespace that the instance's sidecar runs as, if that is not `service`.
-	// One sidecar then serves the instances with this ID in several services. Requires `sidecar_port`,
-	// feature level 8, and the permission to register an instance with this ID in that service too.
+	// One sidecar then serves the instances with this ID in several services. Requires `sidecar_port`
+	// and the permission to register an instance with this ID in that service too.
 	// Default: the sidecar runs as `service`.
 	// Limit: a DNS label of at most 63 characters.
 	Identity      string `protobuf:"bytes,30,opt,name=identity,proto3" json:"identity,omitempty"`
@@ -2327,8 +2327,7 @@ type Route struct {
 	// Limit: at most 63 characters.
 	Port string `protobuf:"bytes,7,opt,name=port,proto3" json:"port,omitempty"`
 	// Whether `prefix` matches only whole path segments. The server derives the value from the prefix
-	// on every write. It is false for routes written by release 0.1.0, which match every path that
-	// starts with the prefix.
+	// on every write. It is false for some old routes, which match every path that starts with the prefix.
 	// Output only.
 	WholeSegments bool `protobuf:"varint,8,opt,name=whole_segments,json=wholeSegments,proto3" json:"whole_segments,omitempty"`
 	// Additional conditions on the path, method, headers and query parameters.
@@ -2364,22 +2363,20 @@ type Route struct {
 	// Serves static files. With `service`, requests for which there is no file are forwarded to the
 	// service.
 	Files *Files `protobuf:"bytes,20,opt,name=files,proto3" json:"files,omitempty"`
-	// Further services that receive copies of the requests, in addition to `mirror`. Requires feature
-	// level 7.
+	// Further services that receive copies of the requests, in addition to `mirror`.
 	// Limit: at most 15 entries.
 	Mirrors []*Mirror `protobuf:"bytes,21,rep,name=mirrors,proto3" json:"mirrors,omitempty"`
 	// Among the routes of one host with the same priority, those with this field are tried first, in its
-	// lexicographic order and regardless of their conditions. Requires feature level 7.
+	// lexicographic order and regardless of their conditions.
 	// Limit: at most 512 characters.
 	Order string `protobuf:"bytes,22,opt,name=order,proto3" json:"order,omitempty"`
 	// With the host `*`, also matches a sidecar's requests for hosts without a dot that are not the name
-	// of a service. This includes the requests for a service that has disappeared. Requires feature
-	// level 8.
+	// of a service. This includes the requests for a service that has disappeared.
 	ShortNames bool `protobuf:"varint,23,opt,name=short_names,json=shortNames,proto3" json:"short_names,omitempty"`
 	// The protocols besides WebSocket to which an HTTP/1.1 client can switch its connection with the Upgrade
 	// header, such as `spdy/3.1`, or `*` for any. They are stored in lower case. Policies do not see the
-	// traffic after the switch, so HTTP/2 and TLS are never allowed. Requires `to`, `service` or
-	// `backends`, and feature level 8.
+	// traffic after the switch, so HTTP/2 and TLS are never allowed. Requires `to` and `service` or
+	// `backends`.
 	// Default: only WebSocket.
 	// Limit: at most 16 entries of up to 64 characters.
 	Upgrades []string `protobuf:"bytes,24,rep,name=upgrades,proto3" json:"upgrades,omitempty"`
@@ -2896,7 +2893,7 @@ type Node struct {
 	// The TCP address at which other regions probe the node. Empty if the region has no identity.
 	ProbeAddress string `protobuf:"bytes,7,opt,name=probe_address,json=probeAddress,proto3" json:"probe_address,omitempty"`
 	// The highest feature level of log entries that the node can apply. 0 if the node's version does
-	// not report it, which means level 4 or lower.
+	// not report it.
 	FeatureLevel uint32 `protobuf:"varint,8,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	// The address of the Vault API, as host:port. Empty if the node does not serve it.
 	VaultAddress string `protobuf:"bytes,9,opt,name=vault_address,json=vaultAddress,proto3" json:"vault_address,omitempty"`
@@ -3384,7 +3381,7 @@ type RegionSetup struct {
 	// A signature by the region's feed key, followed by an encoded PeerList. Only a region with
 	// `federation.host-group` has it. Its peers return it when the region has lost its data.
 	SignedPeers []byte `protobuf:"bytes,12,opt,name=signed_peers,json=signedPeers,proto3" json:"signed_peers,omitempty"`
-	// Whether the region returns the `signed_peers` of its peers. Release 0.4.0 does not.
+	// Whether the region returns the `signed_peers` of its peers.
 	ReturnsPeers  bool `protobuf:"varint,13,opt,name=returns_peers,json=returnsPeers,proto3" json:"returns_peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

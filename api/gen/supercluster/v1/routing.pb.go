@@ -302,14 +302,14 @@ type Backend struct {
 	// Limit: at most 63 characters.
 	Region string `protobuf:"bytes,5,opt,name=region,proto3" json:"region,omitempty"`
 	// Responds to this share of the requests with a status, instead of forwarding them to a service. In a
-	// listener's `forward`, the share of the connections is closed. Requires feature level 7.
+	// listener's `forward`, the share of the connections is closed.
 	// Limit: 400 to 599.
 	Status uint32 `protobuf:"varint,6,opt,name=status,proto3" json:"status,omitempty"`
-	// Changes to the headers of the requests that this backend receives. Requires feature level 7.
+	// Changes to the headers of the requests that this backend receives.
 	RequestHeaders *BackendHeaders `protobuf:"bytes,7,opt,name=request_headers,json=requestHeaders,proto3" json:"request_headers,omitempty"`
-	// Changes to the headers of this backend's responses. Requires feature level 7.
+	// Changes to the headers of this backend's responses.
 	ResponseHeaders *BackendHeaders `protobuf:"bytes,8,opt,name=response_headers,json=responseHeaders,proto3" json:"response_headers,omitempty"`
-	// How the proxies connect to the instances. Requires feature level 7.
+	// How the proxies connect to the instances.
 	// Default: as the definition of the service says.
 	Connection    *BackendConnection `protobuf:"bytes,9,opt,name=connection,proto3" json:"connection,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -487,7 +487,7 @@ type BackendConnection struct {
 	// Default: the `tls` of the service.
 	Tls *ConnectionTLS `protobuf:"bytes,2,opt,name=tls,proto3" json:"tls,omitempty"`
 	// How long an attempt to connect can take, including the TLS handshake. Not valid in a listener's
-	// `forward`. Requires feature level 8.
+	// `forward`.
 	// Default: `2s`.
 	// Limit: 1ms to 1h.
 	Timeout       *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
@@ -563,17 +563,17 @@ type ConnectionTLS struct {
 	// Limit: at most 16 entries of up to 253 characters.
 	Names []string `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
 	// Accepts any certificate, so anyone between the proxy and an instance can read and modify the traffic.
-	// Cannot be combined with `ca` or `names`. Requires feature level 8.
+	// Cannot be combined with `ca` or `names`.
 	// Default: `false`.
 	InsecureSkipVerify bool `protobuf:"varint,4,opt,name=insecure_skip_verify,json=insecureSkipVerify,proto3" json:"insecure_skip_verify,omitempty"`
 	// The client certificate to present, which must be among the gateway's `backend_certificates`. Otherwise
-	// none is presented. Requires feature level 8.
+	// none is presented.
 	// Default: the gateway's `backend_certificate`.
 	// Limit: at most 63 characters.
 	Certificate string `protobuf:"bytes,5,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	// Also uses this TLS for instances with sidecars, inside the mutual TLS of the mesh. The port of the
-	// service must have the protocol `tcp`. Requires feature level 8 and the built-in proxy: Envoy does
-	// not call those instances.
+	// service must have the protocol `tcp`. Requires the built-in proxy: Envoy does not call those
+	// instances.
 	// Default: `false`.
 	ThroughSidecars bool `protobuf:"varint,6,opt,name=through_sidecars,json=throughSidecars,proto3" json:"through_sidecars,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -682,7 +682,7 @@ type Rewrite struct {
 	// Removes the query string of the request.
 	// Default: `false`.
 	DropQuery bool `protobuf:"varint,7,opt,name=drop_query,json=dropQuery,proto3" json:"drop_query,omitempty"`
-	// Places the query parameters in `substitution` after those of the request. Requires feature level 7.
+	// Places the query parameters in `substitution` after those of the request.
 	// Default: `false`.
 	AppendQuery   bool `protobuf:"varint,8,opt,name=append_query,json=appendQuery,proto3" json:"append_query,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -814,7 +814,7 @@ type Redirect struct {
 	// with `status`.
 	// Limit: at most 4,096 characters.
 	Url string `protobuf:"bytes,10,opt,name=url,proto3" json:"url,omitempty"`
-	// Places the query parameters in `substitution` after those of the request. Requires feature level 7.
+	// Places the query parameters in `substitution` after those of the request.
 	// Default: `false`.
 	AppendQuery   bool `protobuf:"varint,11,opt,name=append_query,json=appendQuery,proto3" json:"append_query,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1142,11 +1142,10 @@ type Mirror struct {
 	// Default: `100`.
 	// Limit: 0 to 100.
 	Percent *float64 `protobuf:"fixed64,4,opt,name=percent,proto3,oneof" json:"percent,omitempty"`
-	// Sends the Host header unchanged instead of appending `-shadow` to the host name. Requires
-	// feature level 6.
+	// Sends the Host header unchanged instead of appending `-shadow` to the host name.
 	// Default: `false`.
 	KeepHost bool `protobuf:"varint,5,opt,name=keep_host,json=keepHost,proto3" json:"keep_host,omitempty"`
-	// How the proxies connect to the instances. Requires feature level 7.
+	// How the proxies connect to the instances.
 	// Default: as the definition of the service says.
 	Connection    *BackendConnection `protobuf:"bytes,6,opt,name=connection,proto3" json:"connection,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -460,13 +460,12 @@ type PostgresRotation struct {
 	// Limit: at most 64 KiB.
 	Ca string `protobuf:"bytes,6,opt,name=ca,proto3" json:"ca,omitempty"`
 	// Changes the password of `role` itself, instead of creating a login for each version. The previous
-	// password stops working at once, so `overlap` must be `0s`. Requires feature level 8.
+	// password stops working at once, so `overlap` must be `0s`.
 	InPlace bool `protobuf:"varint,7,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
-	// Further servers, which are tried in order if `address` is unreachable or read-only. Requires
-	// feature level 8.
+	// Further servers, which are tried in order if `address` is unreachable or read-only.
 	// Limit: at most 7 entries.
 	FallbackAddresses []string `protobuf:"bytes,8,rep,name=fallback_addresses,json=fallbackAddresses,proto3" json:"fallback_addresses,omitempty"`
-	// The time to wait for each server. Requires feature level 8.
+	// The time to wait for each server.
 	// Default: `5s`.
 	// Limit: 1s to 30s.
 	ConnectTimeout *durationpb.Duration `protobuf:"bytes,9,opt,name=connect_timeout,json=connectTimeout,proto3" json:"connect_timeout,omitempty"`
@@ -963,7 +962,7 @@ type SecretVersion struct {
 	// overlap period.
 	RevokedBy string `protobuf:"bytes,12,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
 	// True if `expires` came from the `ttl` of the secret, and false if the write specified it. Absent
-	// if the version does not expire, or was written below feature level 7.
+	// if the version does not expire, and in some old versions.
 	ExpiresFromTtl *bool `protobuf:"varint,13,opt,name=expires_from_ttl,json=expiresFromTtl,proto3,oneof" json:"expires_from_ttl,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

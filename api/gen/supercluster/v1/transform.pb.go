@@ -314,13 +314,12 @@ type Transform struct {
 	// Replacements for error responses. The first entry that applies to a response is used.
 	// Limit: at most 32 entries.
 	ErrorPages []*ErrorPage `protobuf:"bytes,13,rep,name=error_pages,json=errorPages,proto3" json:"error_pages,omitempty"`
-	// How request bodies are forwarded. Requires feature level 7.
+	// How request bodies are forwarded.
 	// Default: `stream`.
 	ForwardBody BodyForwarding `protobuf:"varint,17,opt,name=forward_body,json=forwardBody,proto3,enum=supercluster.v1.BodyForwarding" json:"forward_body,omitempty"`
 	// Reads responses ahead of a slow client, into memory and temporary files, so that the instance can finish.
 	// The client receives each part as soon as it can. gRPC calls, upgraded connections, server-sent events
-	// and responses with `X-Accel-Buffering: no` are only streamed. Requires the built-in proxy and feature
-	// level 8.
+	// and responses with `X-Accel-Buffering: no` are only streamed. Requires the built-in proxy.
 	// Default: `false`.
 	BufferResponses *bool `protobuf:"varint,18,opt,name=buffer_responses,json=bufferResponses,proto3,oneof" json:"buffer_responses,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -598,8 +597,8 @@ type ErrorPage struct {
 	// replaced.
 	// Default: `false`.
 	Intercept bool `protobuf:"varint,7,opt,name=intercept,proto3" json:"intercept,omitempty"`
-	// A service whose response replaces the error. `body` is sent if that fails. Requires the built-in proxy
-	// and feature level 8.
+	// A service whose response replaces the error. `body` is sent if that fails. Requires the built-in
+	// proxy.
 	From          *PageSource `protobuf:"bytes,8,opt,name=from,proto3" json:"from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1115,7 +1114,7 @@ type Cors struct {
 	// Limit: at most 24h.
 	MaxAge *durationpb.Duration `protobuf:"bytes,6,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
 	// Allows `credentials` together with the origin `*`. Every site can then read the responses that a
-	// user's browser receives. Requires feature level 7.
+	// user's browser receives.
 	// Default: `false`.
 	AnyOriginCredentials bool `protobuf:"varint,7,opt,name=any_origin_credentials,json=anyOriginCredentials,proto3" json:"any_origin_credentials,omitempty"`
 	unknownFields        protoimpl.UnknownFields
