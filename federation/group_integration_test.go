@@ -8,7 +8,9 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
+	"supercluster/upgrade/floor"
 )
 
 // makeGroup makes a peer of s a group, whose servers run in a host.
@@ -39,6 +41,17 @@ func TestGroup_IsTrustedOnlyInItsMembers(t *testing.T) {
 		if connected() {
 			t.Error("a server in a former member still counts as the group")
 		}
+	})
+}
+
+// A region on the previous release can be held below the floor, and would keep its own keys and locks.
+func TestGroup_RejectsAMemberBelowTheFloor(t *testing.T) {
+	withStrangers(t, func(_ *testing.T, w *world, a, b, _ *site) {
+		group := w.region("delta")
+		a.makeGroup(group, a, a)
+		a.federate(group)
+		b.setLevel(floor.Level - 1)
+		b.cannotJoin(a.invitesMember("default"), fault.Unsupported, "upgrade finish")
 	})
 }
 

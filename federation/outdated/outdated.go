@@ -31,7 +31,7 @@ func All(v *registry.View) Namespaces {
 }
 
 // Markers returns a consumer without a name for each namespace. At the start of a list, it tells a follower to
-// keep the consumers that it has in that namespace. Older followers ignore it, because it has no credentials.
+// keep the consumers that it has in that namespace.
 func (n Namespaces) Markers() (markers []*pb.Consumer) {
 	for in := range n {
 		markers = append(markers, &pb.Consumer{Tenant: in.Tenant, Namespace: in.Namespace})

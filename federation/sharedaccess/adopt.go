@@ -185,7 +185,7 @@ func (s *Sender) describeAdopted(ctx context.Context, from, to string, progress 
 				continue
 			}
 			stays := fmt.Sprintf("region %s has not followed, so changes to the shared access of tenant %s do not apply there; "+
-				"it must be reachable and upgraded, and accept region %s with its shared access", peer.Name, tenant, h.region.Name)
+				"it must be reachable, and accept region %s with its shared access", peer.Name, tenant, h.region.Name)
 			switch theirs := followedBy(h.view.Policy(), id, a); {
 			case theirs == nil && time.Since(a.Written) < followWithin:
 				return fault.New(fault.Busy, "region %s has not followed the new home of the shared access yet", peer.Name)

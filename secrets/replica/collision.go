@@ -122,7 +122,7 @@ func hides(v *registry.View, m *pb.Secret, home [16]byte) bool {
 // WithCollisions returns a secret with an error for each region that responds and reports that another secret
 // hides the copy from the Vault API. It works on a nil Runner.
 func (r *Runner) WithCollisions(ctx context.Context, ref registry.Ref, m *pb.Secret) *pb.Secret {
-	if r == nil || r.cfg.AskOutdated == nil || len(m.GetStatus().GetReplicas()) == 0 || m.GetStatus().GetSuccessor() != "" {
+	if r == nil || len(m.GetStatus().GetReplicas()) == 0 || m.GetStatus().GetSuccessor() != "" {
 		return m
 	}
 	if store.IsThrough(ctx) { // the Vault API does not show replicas

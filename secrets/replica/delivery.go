@@ -135,17 +135,11 @@ func (s *sending) checkDelivered(ctx context.Context, v *pb.SecretVersion, now t
 }
 
 func (s *sending) heardSince(region [16]byte, since, now time.Time) bool {
-	if s.cfg.Age == nil {
-		return true
-	}
 	age, known := s.cfg.Age(region)
 	return known && now.Add(-age).After(since)
 }
 
 func (s *sending) askOutdated(ctx context.Context, d destination, v *pb.SecretVersion) (bool, error) {
-	if s.cfg.AskOutdated == nil {
-		return false, nil
-	}
 	history := s.homes
 	if d.obstacle != "" { // the region may not learn of versions, and any copy that it has left is outdated
 		v, history = &pb.SecretVersion{Version: math.MaxUint64}, nil

@@ -120,7 +120,7 @@ func readTakeovers(rows state.Reader, id secretID) (all takeovers, err error) {
 func (r *Runner) permitted(all takeovers, claims []*offer, tenant uint32) takeovers {
 	return slices.DeleteFunc(all, func(step *pb.AdoptionStep) bool {
 		return slices.ContainsFunc(claims, func(o *offer) bool {
-			return bytes.Equal(step.GetHome(), o.origin.home[:]) && (r.cfg.Operator == nil || !r.cfg.Operator(o.origin.home, step.GetPrincipal(), tenant))
+			return bytes.Equal(step.GetHome(), o.origin.home[:]) && !r.cfg.Operator(o.origin.home, step.GetPrincipal(), tenant)
 		})
 	})
 }
@@ -130,7 +130,7 @@ func (r *Runner) withVoted(followed takeovers, claims []*offer, tenant uint32) t
 	all := slices.Clip(followed)
 	for _, o := range claims {
 		by := o.homes.last().GetAdoptedBy()
-		if voted := by != "" && r.cfg.Operator != nil && r.cfg.Operator(o.origin.home, by, tenant); !voted && !followed.explain(o.homes[len(o.homes)-2:], nil) {
+		if voted := by != "" && r.cfg.Operator(o.origin.home, by, tenant); !voted && !followed.explain(o.homes[len(o.homes)-2:], nil) {
 			continue
 		}
 		var since int64

@@ -31,9 +31,10 @@ func TestLacksKey(t *testing.T) {
 	} {
 		r, err := New(Config{
 			Self: self.id, Meter: noop.Meter{},
-			RegionKey:  func(context.Context, string) ([]byte, error) { return c.current, c.err },
-			FormerKeys: func(context.Context, string) ([][]byte, error) { return c.former, nil },
-			Publish:    func(context.Context, []byte) error { return nil },
+			RegionKey:     func(context.Context, string) ([]byte, error) { return c.current, c.err },
+			FormerKeys:    func(context.Context, string) ([][]byte, error) { return c.former, nil },
+			PublishFormer: func(context.Context, [][]byte) error { return nil },
+			Publish:       func(context.Context, []byte) error { return nil },
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -29,8 +29,7 @@ type Region interface {
 	Leads() (leads bool, changed <-chan struct{})
 }
 
-// Config configures a Runner. All fields except FormerKeys, PublishFormer, Rejecting, Age, AskOutdated, AskKey, Leader and
-// Operator are required.
+// Config configures a Runner. All fields except Rejecting are required.
 type Config struct {
 	// Self is the ID of this region.
 	Self   [16]byte
@@ -54,7 +53,7 @@ type Config struct {
 	// AskKey reports whether a peer encrypts for a public key of this region, and Leader reaches the node that can ask.
 	AskKey func(ctx context.Context, region [16]byte, public []byte) (bool, error)
 	Leader leading.Region
-	// Operator reports whether a principal of a peer may change the homes of a tenant. If it is nil, none may.
+	// Operator reports whether a principal of a peer may change the homes of a tenant.
 	Operator func(region [16]byte, principal string, tenant uint32) bool
 
 	Log   *slog.Logger
@@ -76,12 +75,6 @@ type Runner struct {
 // New returns a Runner.
 func New(cfg Config) (*Runner, error) {
 	r := &Runner{cfg: cfg, derived: map[string]hpke.PrivateKey{}}
-	if cfg.FormerKeys == nil {
-		r.cfg.FormerKeys = func(context.Context, string) ([][]byte, error) { return nil, nil }
-	}
-	if cfg.PublishFormer == nil {
-		r.cfg.PublishFormer = func(context.Context, [][]byte) error { return nil }
-	}
 	r.rejecting.Store(new([][16]byte))
 	var err error
 	r.metrics, err = newMetrics(cfg.Meter, r.current.Load)

@@ -80,7 +80,7 @@ func TestHello_UnknownFields(t *testing.T) {
 // Released versions read and send these bytes.
 func TestBytes(t *testing.T) {
 	h := testHello(1, 2)
-	h.Extra = true
+	h.Level, h.Extra = 7, true
 	for _, tt := range []struct {
 		name, want string
 		got        []byte
