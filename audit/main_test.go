@@ -56,7 +56,7 @@ func (r *fakeRegion) Names() []string           { return slices.Sorted(maps.Keys
 
 func (r *fakeRegion) Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error) {
 	switch l := r.logs[node]; {
-	case node == "old":
+	case node == "disabled":
 		return nil, fault.New(fault.Unsupported, "node does not support method %d", method)
 	case l == nil:
 		return nil, fault.New(fault.Unavailable, "no connection")

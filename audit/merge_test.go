@@ -123,11 +123,11 @@ func TestList_Filters(t *testing.T) {
 func TestReader_NamesMissingNodes(t *testing.T) {
 	r := newFakeRegion(t)
 	newNode(t, r, "n1")
-	r.logs["down"], r.logs["old"] = nil, nil
+	r.logs["down"], r.logs["disabled"] = nil, nil
 	resp, err := Reader{r}.Verify(t.Context(), &pb.VerifyAuditLogRequest{})
 	must(t, err)
 	if text := fmt.Sprint(resp.GetWarnings()); len(resp.GetLogs()) != 1 || !slices.Equal(resp.GetUnreachable(), []string{"down"}) ||
-		!strings.Contains(text, "earlier version") || !strings.Contains(text, "no connection") {
+		!strings.Contains(text, "audit.enabled is false") || !strings.Contains(text, "no connection") {
 		t.Errorf("%v", resp)
 	}
 	if got := r.list(t, &pb.ListAuditEntriesRequest{Node: "n1"}); len(got.warnings) != 0 {
