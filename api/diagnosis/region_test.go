@@ -47,6 +47,9 @@ func TestRegion_FindsEachFaultAndNothingElse(t *testing.T) {
 		{"", func(s *Survey) { s.Nodes[1].Received = s.Now.Add(time.Minute) }}, // a slow answer is no wrong clock
 		{"members failed", func(s *Survey) { s.Status.Leader = "" }},
 		{"secrets failed", func(s *Survey) { s.Status.Secrets.Unreadable = []string{`secret "db" cannot be read`} }},
+		{"secrets failed", func(s *Survey) { s.Status.Secrets.Problems = []string{"any text"} }},
+		{"secrets warning", func(s *Survey) { s.Status.Secrets.Problems, s.Status.Secrets.KeyWarning = []string{"any text"}, true }},
+		{"secrets warning", func(s *Survey) { s.Status.Secrets.Problems = []string{"the key needs attention: as in 0.5.0"} }},
 		{"secrets skipped", func(s *Survey) { s.Status.Secrets.AllRead = false }},
 		{"members failed", func(s *Survey) { s.Nodes[1].Member.Alive = false }},
 		{"members warning", func(s *Survey) { s.Nodes[1].Member.Role = "standby" }},

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"supercluster/secrets/keyring"
 )
 
 // secrets finds nodes that cannot decrypt what the region stores, or that could not decrypt what
@@ -23,12 +21,12 @@ func (s *Survey) secrets(c *Check) {
 			c.Add(Skipped, "run doctor again when the node is reachable", "%s did not report this value", n.Name())
 			continue
 		}
-		for _, problem := range status.GetProblems() {
-			switch {
-			case strings.HasPrefix(problem, keyring.WarningPrefix):
+		for i, problem := range status.GetProblems() {
+			switch last := i == len(status.GetProblems())-1; {
+			case last && hasKeyWarning(status):
 				c.Add(Warning, "correct this before the node restarts; see docs/operations/secret-keys.md", "on %s, %s", n.Name(), problem)
 			case status.GetSealed():
-				if !strings.HasPrefix(problem, "node "+n.Name()+" ") {
+				if !last { // the reason why a node is sealed names it
 					problem = "on " + n.Name() + ", " + problem
 				}
 				c.Add(Failed, "the node unseals by itself when its key file or KMS is available; see docs/operations/secret-keys.md", "%s", problem)

@@ -18778,7 +18778,9 @@ components:
                     description: The secrets that the node cannot decrypt, with one entry for each cause.
                 sealed:
                     type: boolean
-                    description: True if the region has a key ring that the node cannot decrypt. `problems` has the reason.
+                    description: |-
+                        True if the region has a key ring that the node cannot decrypt. The last entry of
+                         `problems` is the reason.
                 kms:
                     type: string
                     description: The KMS key that the node is configured with. Empty if it has none.
@@ -18792,6 +18794,11 @@ components:
                 all_read:
                     type: boolean
                     description: True if the node has tried to read all of them. It stops at half of the request's time limit.
+                key_warning:
+                    type: boolean
+                    description: |-
+                        True if the last entry of `problems` is only a warning: the node can decrypt the key ring, but
+                         its key file or KMS needs attention.
             description: SecretsStatus reports whether a node can decrypt the secrets that its region stores.
         ServedCertificate:
             type: object

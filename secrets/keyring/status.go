@@ -82,7 +82,7 @@ func (s Status) AddTo(m *pb.SecretsStatus) {
 	if s.Sealed != nil {
 		m.Problems = append(m.Problems, s.Sealed.Text())
 	} else if s.Warning != "" {
-		m.Problems = append(m.Problems, WarningPrefix+s.Warning)
+		m.Problems, m.KeyWarning = append(m.Problems, WarningPrefix+s.Warning), true
 	}
 }
 

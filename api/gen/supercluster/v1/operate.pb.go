@@ -634,7 +634,8 @@ type SecretsStatus struct {
 	KeyId string `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
 	// The secrets that the node cannot decrypt, with one entry for each cause.
 	Problems []string `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"`
-	// True if the region has a key ring that the node cannot decrypt. `problems` has the reason.
+	// True if the region has a key ring that the node cannot decrypt. The last entry of
+	// `problems` is the reason.
 	Sealed bool `protobuf:"varint,3,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	// The KMS key that the node is configured with. Empty if it has none.
 	Kms string `protobuf:"bytes,4,opt,name=kms,proto3" json:"kms,omitempty"`
@@ -642,7 +643,10 @@ type SecretsStatus struct {
 	// this node, each with the cause.
 	Unreadable []string `protobuf:"bytes,5,rep,name=unreadable,proto3" json:"unreadable,omitempty"`
 	// True if the node has tried to read all of them. It stops at half of the request's time limit.
-	AllRead       bool `protobuf:"varint,6,opt,name=all_read,json=allRead,proto3" json:"all_read,omitempty"`
+	AllRead bool `protobuf:"varint,6,opt,name=all_read,json=allRead,proto3" json:"all_read,omitempty"`
+	// True if the last entry of `problems` is only a warning: the node can decrypt the key ring, but
+	// its key file or KMS needs attention.
+	KeyWarning    bool `protobuf:"varint,7,opt,name=key_warning,json=keyWarning,proto3" json:"key_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -715,6 +719,13 @@ func (x *SecretsStatus) GetUnreadable() []string {
 func (x *SecretsStatus) GetAllRead() bool {
 	if x != nil {
 		return x.AllRead
+	}
+	return false
+}
+
+func (x *SecretsStatus) GetKeyWarning() bool {
+	if x != nil {
+		return x.KeyWarning
 	}
 	return false
 }
@@ -2321,7 +2332,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\rversion_level\x18\x19 \x01(\rR\fversionLevel\x12!\n" +
 	"\fnodes_behind\x18\x1a \x03(\tR\vnodesBehind\x12#\n" +
 	"\rmanual_finish\x18( \x01(\bR\fmanualFinish\x128\n" +
-	"\asecrets\x18- \x01(\v2\x1e.supercluster.v1.SecretsStatusR\asecrets\"\xa7\x01\n" +
+	"\asecrets\x18- \x01(\v2\x1e.supercluster.v1.SecretsStatusR\asecrets\"\xc8\x01\n" +
 	"\rSecretsStatus\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x1a\n" +
 	"\bproblems\x18\x02 \x03(\tR\bproblems\x12\x16\n" +
@@ -2330,7 +2341,9 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\n" +
 	"unreadable\x18\x05 \x03(\tR\n" +
 	"unreadable\x12\x19\n" +
-	"\ball_read\x18\x06 \x01(\bR\aallRead\"\x8f\x01\n" +
+	"\ball_read\x18\x06 \x01(\bR\aallRead\x12\x1f\n" +
+	"\vkey_warning\x18\a \x01(\bR\n" +
+	"keyWarning\"\x8f\x01\n" +
 	"\vCertificate\x12\x10\n" +
 	"\x03use\x18\x01 \x01(\tR\x03use\x127\n" +
 	"\tnot_after\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\x12\x1b\n" +

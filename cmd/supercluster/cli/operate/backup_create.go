@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -213,9 +212,10 @@ func warnOfSecrets(ctx context.Context, a *cli.App, c *cli.Client) {
 
 // secretWarnings describes the secrets that a node cannot decrypt.
 func secretWarnings(s *pb.GetStatusResponse) (all []string) {
-	for _, problem := range s.GetSecrets().GetProblems() {
-		if node := "node " + s.GetNode(); !strings.HasPrefix(problem, node+" ") {
-			problem = "on " + node + ", " + problem
+	problems := s.GetSecrets().GetProblems()
+	for i, problem := range problems {
+		if !s.GetSecrets().GetSealed() || i < len(problems)-1 { // the reason why a node is sealed names it
+			problem = "on node " + s.GetNode() + ", " + problem
 		}
 		all = append(all, problem)
 	}
