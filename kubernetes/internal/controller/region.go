@@ -27,7 +27,6 @@ type region struct {
 	registry  pb.RegistryServiceClient
 	logins    pb.LoginServiceClient
 	rbac      pb.RBACServiceClient
-	cluster   pb.ClusterServiceClient
 	// names is the last result of reads.
 	names atomic.Pointer[boundNames]
 	reads singleflight.Group
@@ -43,7 +42,7 @@ type connection struct {
 func newRegion(s *settings) *region {
 	r := &region{settings: s}
 	r.resources, r.registry = pb.NewResourceServiceClient(r), pb.NewRegistryServiceClient(r)
-	r.logins, r.rbac, r.cluster = pb.NewLoginServiceClient(r), pb.NewRBACServiceClient(r), pb.NewClusterServiceClient(r)
+	r.logins, r.rbac = pb.NewLoginServiceClient(r), pb.NewRBACServiceClient(r)
 	return r
 }
 
