@@ -224,6 +224,10 @@ func (r *recordsRig) load(file string) map[string]proto.Message {
 		r.must(err)
 		records[name] = kind.New().Interface()
 		r.must(proto.Unmarshal(s.Value, records[name]))
+		// A server rewrites the copy of a secret to add status fields that an earlier release did not store.
+		if copied, ok := records[name].(*pb.Resource); ok && copied.GetSecret().GetStatus().GetHome() != "" {
+			copied.GetSecret().Meta, copied.Time = nil, nil
+		}
 	}
 	return records
 }
