@@ -15,7 +15,7 @@ import (
 func (s *Server) createEtcdAuth() {
 	s.etcd.auth = etcdauth.New(etcdauth.Config{
 		ElectionTimeout: election.Of(s.cfg.Region).Duration(),
-		Core:            s.core, Views: s.cfg.Views, Native: s.principal, HeaderFor: s.etcd.api.LatestFor, Failures: s.failures,
+		Core:            s.core, Native: s.principal, HeaderFor: s.etcd.api.LatestFor, Failures: s.failures,
 		CheckUser: s.cfg.CheckEtcdUser,
 	})
 	s.inventories[inventory.Etcd] = s.etcd.auth.Inventory()

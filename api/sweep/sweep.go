@@ -101,7 +101,8 @@ func collect(v *registry.View, txn *record.Txn, now time.Time) (count int) {
 		}
 	}
 	// The IDs of tenants and namespaces are never reused, so these deletions need no comparison.
-	for _, key := range slices.Concat(policy.Orphans(), etcdauth.Orphans(v), logins.Orphans(v), policy.ObsoleteSettings(now.Add(-keepTokens))) {
+	orphans := slices.Concat(policy.Orphans(), etcdauth.Orphans(v), logins.Orphans(v, rbac.RealmPrefix))
+	for _, key := range slices.Concat(orphans, policy.ObsoleteSettings(now.Add(-keepTokens))) {
 		if len(txn.Then) >= batchOps {
 			break
 		}

@@ -75,13 +75,13 @@ func tokenUser(token string) string {
 
 // principalName returns the name of a user in logs and quotas.
 func principalName(r *realm, name string) string {
-	return r.name.Tenant + "/" + r.name.Namespace + "/etcd:" + name
+	return r.Name.Tenant + "/" + r.Name.Namespace + "/etcd:" + name
 }
 
 func (r *realm) versions(name string, u *user) []uint64 {
-	versions := []uint64{r.enabledAt, r.setting(userPrefix + name).Revision}
+	versions := []uint64{r.enabledAt, r.Setting(userPrefix + name).Revision}
 	for _, role := range u.Roles {
-		versions = append(versions, r.setting(rolePrefix+role).Revision)
+		versions = append(versions, r.Setting(rolePrefix+role).Revision)
 	}
 	return versions
 }
@@ -100,14 +100,14 @@ func (r *realm) compile(name string, u *user) *account {
 		rules = access.CompileRanges([]*pb.RoleRule{leaseRule}, ranges)
 	}
 	mac := hmac.New(sha256.New, u.Key)
-	mac.Write(fmt.Appendf(nil, "%s%d/%s", cmp.Or(u.Signed, r.prefix), r.enabledAt, name))
-	who, tenant := principalName(r, name), r.name.Tenant
-	source := access.Source{Tenant: tenant, Namespaces: []string{r.name.Namespace}, Binding: "etcd:" + name, Role: strings.Join(u.Roles, ","), Rules: rules}
+	mac.Write(fmt.Appendf(nil, "%s%d/%s", cmp.Or(u.Signed, r.Prefix()), r.enabledAt, name))
+	who, tenant := principalName(r, name), r.Name.Tenant
+	source := access.Source{Tenant: tenant, Namespaces: []string{r.Name.Namespace}, Binding: "etcd:" + name, Role: strings.Join(u.Roles, ","), Rules: rules}
 	return &account{
 		user: u, versions: r.versions(name, u),
 		token: userTokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(name)) + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil)),
 		principal: access.Principal{
-			Name: who, Tenant: tenant, Namespace: r.name.Namespace,
+			Name: who, Tenant: tenant, Namespace: r.Name.Namespace,
 			Identity: &pb.Identity{Name: who, Tenant: tenant}, Rights: access.NewRights([]access.Source{source}),
 		},
 	}
@@ -133,7 +133,7 @@ func (c *accounts) get(r *realm, name string) *account {
 	if !r.enabled() {
 		return nil
 	}
-	key := accountKey{r.store, r.prefix, name}
+	key := accountKey{r.store, r.Prefix(), name}
 	if cached, ok := c.byName.Load(key); ok {
 		if a := cached.(*account); a.checked.Load() == r.stored {
 			return a
@@ -148,11 +148,11 @@ func (c *accounts) get(r *realm, name string) *account {
 	}
 	a, size := r.compile(name, u), 512
 	if !r.inGroup {
-		a.setting = r.prefix + userPrefix + name
+		a.setting = r.Prefix() + userPrefix + name
 	}
 	a.checked.Store(r.stored)
 	for _, role := range u.Roles {
-		size += len(r.setting(rolePrefix + role).Value)
+		size += len(r.Setting(rolePrefix + role).Value)
 	}
 	if c.size.Add(int64(size)) > maxCachedBytes {
 		c.size.Store(int64(size))

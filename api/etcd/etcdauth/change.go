@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/core"
+	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -73,7 +74,7 @@ func checkName(name string, empty error) error {
 // draft collects the writes of one change.
 type draft struct {
 	realm
-	txn *record.Txn
+	writes *logins.Draft
 	// growth is the change of the stored size.
 	growth int
 }
@@ -84,7 +85,7 @@ func (d *draft) put(name string, v any) error {
 		return fault.Wrap(fault.Internal, err, "cannot encode the etcd %s", name)
 	}
 	if d.secrets != nil && strings.HasPrefix(name, userPrefix) {
-		sealed, err := rbac.Seal(d.secrets, rbac.SettingKey(d.prefix+name), value, keyring.Random)
+		sealed, err := rbac.Seal(d.secrets, rbac.SettingKey(d.Prefix()+name), value, keyring.Random)
 		if err == nil {
 			value, err = proto.Marshal(sealed)
 		}
@@ -92,10 +93,10 @@ func (d *draft) put(name string, v any) error {
 			return err
 		}
 	}
-	if d.growth += len(value) - len(d.setting(name).Value); !d.has(name) {
-		d.growth += len(d.prefix) + len(name)
+	if d.growth += len(value) - len(d.Setting(name).Value); !d.has(name) {
+		d.growth += len(d.Prefix()) + len(name)
 	}
-	d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnPut, Key: rbac.SettingKey(d.prefix + name), Value: value})
+	d.writes.PutBytes(name, value)
 	return nil
 }
 
@@ -104,7 +105,7 @@ func (d *draft) create(prefix, name string, v any, limit int, exists error) erro
 	if d.has(prefix + name) {
 		return exists
 	}
-	if len(slices.Collect(d.names(prefix))) >= limit {
+	if len(slices.Collect(d.Names(prefix))) >= limit {
 		return fault.New(fault.Exhausted, "a namespace can have at most %d etcd %ss", limit, prefix[:len(prefix)-1])
 	}
 	return d.put(prefix+name, v)
@@ -114,29 +115,23 @@ func (d *draft) remove(name string, missing error) error {
 	if !d.has(name) {
 		return missing
 	}
-	d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnDelete, Key: rbac.SettingKey(d.prefix + name)})
+	d.writes.RemoveObject(name)
 	return nil
 }
 
-// finish checks the size, and makes the transaction fail if another change has come between.
+// finish checks the size, and writes the state.
 func (d *draft) finish() error {
 	if size := d.growth; size > 0 {
-		for s := range d.policy.Settings(d.prefix) {
+		for s := range d.Policy().Settings(d.Prefix()) {
 			size += len(s.Name) + len(s.Value)
 		}
 		if size > MaxBytes {
 			return fault.New(fault.Exhausted, "the etcd users and roles of a namespace must not exceed %s", fault.Size(MaxBytes))
 		}
 	}
-	key := rbac.SettingKey(d.prefix + stateName)
-	rbac.Require(d.txn, key, d.stored)
-	d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnPut, Key: key, Value: d.state()})
+	d.writes.SetState(d.state())
 	return nil
 }
-
-// maxAttempts bounds how often a change is built again after concurrent ones. Each conflict means that another
-// change has succeeded.
-const maxAttempts = 100
 
 // change commits a change of the selected namespace that the caller has been allowed.
 func (s service) change(ctx context.Context, build func(*draft) error) (*etcdserverpb.ResponseHeader, error) {
@@ -154,34 +149,26 @@ type authenticator = func(context.Context) (access.Principal, error)
 // commit is change for any namespace, and for the callers of any API.
 func (a *Authenticator) commit(
 	ctx context.Context, c *core.Caller, in registry.NamespaceKey, authenticate authenticator, build func(*draft) error,
-) (res record.Result, err error) {
+) (record.Result, error) {
 	store, err := a.cfg.Core.AwaitStore(ctx, in)
 	if err != nil {
-		return res, err
+		return record.Result{}, err
 	}
-	for range maxAttempts {
-		res, err = store.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
-			d := &draft{realm: realmIn(store, v, in), txn: txn}
-			if !d.exists() {
-				return errNoNamespace(in)
-			}
-			if err := cmp.Or(d.checkKey(), stillAllowed(ctx, in, authenticate)); err != nil {
-				return err
-			}
-			d.changes++
-			if err := build(d); err != nil {
-				return err
-			}
-			return d.finish()
-		})
-		if !fault.Is(err, fault.Conflict) {
-			break
+	return logins.Commit(ctx, c, store, func(v *registry.View, writes *logins.Draft) error {
+		d := &draft{realm: realmIn(store, v, in), writes: writes}
+		writes.Realm = &d.Realm
+		if !d.Exists() {
+			return errNoNamespace(in)
 		}
-	}
-	if err == nil {
-		store.Spread(ctx, res)
-	}
-	return res, err
+		if err := cmp.Or(d.checkKey(), stillAllowed(ctx, in, authenticate)); err != nil {
+			return err
+		}
+		d.changes++
+		if err := build(d); err != nil {
+			return err
+		}
+		return d.finish()
+	})
 }
 
 // stillAllowed authenticates the caller again once this node has caught up. Otherwise, an administrator who
@@ -204,8 +191,8 @@ func errNoNamespace(in registry.NamespaceKey) error {
 // read returns the selected namespace with every acknowledged change.
 func (s service) read(ctx context.Context) (realm, error) {
 	r, err := s.latest(ctx, core.CallFrom(ctx).Selected)
-	if err == nil && !r.exists() {
-		err = errNoNamespace(r.name)
+	if err == nil && !r.Exists() {
+		err = errNoNamespace(r.Name)
 	}
 	return r, err
 }

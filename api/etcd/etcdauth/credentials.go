@@ -16,6 +16,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	"supercluster/api/internal/logins"
 	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/security/fairqueue"
@@ -27,8 +28,7 @@ import (
 
 // Config holds the dependencies of an Authenticator. All are required.
 type Config struct {
-	Core  *core.Core
-	Views core.Views
+	Core *core.Core
 	// Native authenticates a caller of the native API.
 	Native func(context.Context) (access.Principal, error)
 	// Header returns the header of a response at the current revision.
@@ -175,7 +175,7 @@ func (a *Authenticator) byConnection(ctx context.Context, in registry.NamespaceK
 	if err == nil && r.enabled() {
 		return a.reject(ctx, authn.ReasonMissing, errNoCredential)
 	}
-	return Caller{p, r.name}, err
+	return Caller{p, r.Name}, err
 }
 
 // byCertificate selects the namespace of a certificate. p is its principal in the native API. Where that has no
@@ -220,7 +220,7 @@ func (a *Authenticator) commonNameUser(leaf *x509.Certificate, fallback registry
 	}
 	r, _ := a.current(cmp.Or(in, fallback)) // without its store, it has no users
 	if found := a.accounts.get(&r, name); found != nil && found.NoPassword {
-		return found, r.name
+		return found, r.Name
 	}
 	return nil, unselected
 }
@@ -240,7 +240,7 @@ func (a *Authenticator) byUserToken(ctx context.Context, in registry.NamespaceKe
 			authn.Confirm(ctx)
 			return a.admit(found, in)
 		}
-		if r.exists() && !r.enabled() && r.changes > 0 {
+		if r.Exists() && !r.enabled() && r.changes > 0 {
 			if caller, err := a.byConnection(withBearer(ctx, ""), in); err == nil {
 				return caller, nil
 			}
@@ -257,7 +257,7 @@ func (a *Authenticator) byUserToken(ctx context.Context, in registry.NamespaceKe
 // realm returns the users and roles of a namespace. If this node does not know the namespace, it catches up
 // first, because authentication may be enabled there.
 func (a *Authenticator) realm(ctx context.Context, in registry.NamespaceKey) (realm, error) {
-	if r, err := a.await(ctx, in); err != nil || r.exists() {
+	if r, err := a.await(ctx, in); err != nil || r.Exists() {
 		return r, err
 	}
 	return a.latest(ctx, in)
@@ -279,7 +279,7 @@ func (a *Authenticator) latest(ctx context.Context, in registry.NamespaceKey) (r
 func (a *Authenticator) current(in registry.NamespaceKey) (realm, error) {
 	store, err := a.cfg.Core.StoreOf(in)
 	if err != nil {
-		return realm{name: in, policy: a.cfg.Views.View().Policy()}, err
+		return realm{Realm: logins.Realm{Name: in}}, err
 	}
 	r := realmIn(store, store.Reads.Current(), in)
 	if r.enabled() {

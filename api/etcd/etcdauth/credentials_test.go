@@ -20,7 +20,6 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 	"supercluster/test/testutil/memregion"
@@ -44,7 +43,7 @@ func newFixture(t *testing.T) *fixture {
 	if err != nil || hashErr != nil {
 		t.Fatal(err, hashErr)
 	}
-	f.auth = New(Config{Core: c, Views: f, Native: func(context.Context) (access.Principal, error) { return f.native, nil }})
+	f.auth = New(Config{Core: c, Native: func(context.Context) (access.Principal, error) { return f.native, nil }})
 	f.enableAt(1)
 	f.put("user/ann", user{Hash: hash, Key: []byte("1"), Roles: []string{"app"}})
 	f.put("user/cert", user{NoPassword: true, Key: []byte("2"), Roles: []string{root}})
@@ -52,12 +51,10 @@ func newFixture(t *testing.T) *fixture {
 }
 
 func (f *fixture) change(edit func(*draft) error) {
-	d := &draft{realm: realmOf(f.View(), defaultNamespace), txn: &record.Txn{Shard: record.ShardSystem}}
-	d.changes++
-	if err := errors.Join(edit(d), d.finish()); err != nil {
+	admin := func(context.Context) (access.Principal, error) { return boundIn(rootRules, "default"), nil }
+	if _, err := f.auth.commit(f.t.Context(), &core.Caller{}, defaultNamespace, admin, edit); err != nil {
 		f.t.Fatal(err)
 	}
-	f.Do(record.Op{Type: record.OpTxn, Txn: d.txn})
 }
 
 func (f *fixture) put(name string, v any) { f.change(func(d *draft) error { return d.put(name, v) }) }

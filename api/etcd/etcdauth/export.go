@@ -26,7 +26,7 @@ func (a *Authenticator) Export(ctx context.Context, file *snapshotfile.File) err
 		return fault.Deny(c.Principal.Name, "a snapshot has the users, so it requires the permissions of root").
 			WithHint("save it as the etcd user root")
 	}
-	for name := range r.names(userPrefix) {
+	for name := range r.Names(userPrefix) {
 		u, err := r.user(name)
 		if err == nil {
 			options := &authpb.UserAddOptions{NoPassword: u.NoPassword}
@@ -36,7 +36,7 @@ func (a *Authenticator) Export(ctx context.Context, file *snapshotfile.File) err
 			return err
 		}
 	}
-	for name := range r.names(rolePrefix) {
+	for name := range r.Names(rolePrefix) {
 		stored, err := r.role(name)
 		if err == nil {
 			out := &authpb.Role{Name: []byte(name)}

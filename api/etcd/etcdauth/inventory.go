@@ -34,7 +34,7 @@ func (source) ToRevoke(name string) inventory.Needs {
 func (s source) Credentials(in registry.NamespaceKey, after string) iter.Seq2[string, *pb.Token] {
 	return func(yield func(string, *pb.Token) bool) {
 		r, _ := s.current(in) // without its store, it has no users
-		for name := range r.names(userPrefix) {
+		for name := range r.Names(userPrefix) {
 			if name > after && !yield(name, r.describe(name)) {
 				return
 			}

@@ -55,11 +55,11 @@ func (a *Authenticator) login(ctx context.Context, qualified, password string) (
 	if !r.enabled() {
 		// As in etcd, the password is not checked. A client takes errNotEnabled for success and sends no token
 		// afterwards, which is only right if its connection alone leads to the same namespace.
-		if caller, err := a.byConnection(ctx, r.name); err == nil {
-			if alone, err := a.byConnection(ctx, unselected); in == unselected && err == nil && alone.Namespace == r.name {
+		if caller, err := a.byConnection(ctx, r.Name); err == nil {
+			if alone, err := a.byConnection(ctx, unselected); in == unselected && err == nil && alone.Namespace == r.Name {
 				return Caller{}, "", errNotEnabled
 			}
-			return caller, join(r.name, ""), nil
+			return caller, join(r.Name, ""), nil
 		}
 	}
 	found := a.accounts.get(&r, name)
@@ -67,11 +67,11 @@ func (a *Authenticator) login(ctx context.Context, qualified, password string) (
 		return Caller{}, "", err
 	}
 	authn.Confirm(ctx)
-	caller, err := a.admit(found, r.name)
+	caller, err := a.admit(found, r.Name)
 	if err != nil {
 		return Caller{}, "", err
 	}
-	return caller, join(r.name, found.token), nil
+	return caller, join(r.Name, found.token), nil
 }
 
 // loginRealm returns the realm of a user. If its name specifies none, that is the one that the certificate

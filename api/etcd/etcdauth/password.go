@@ -32,7 +32,7 @@ var errTooManyFailures = fault.New(fault.Busy, "too many failed logins for this 
 // verify checks the password of an account, which is nil if the user does not exist. Beyond the limit on
 // failures it also rejects the right password, or else the limit would not slow down guessing.
 func (a *Authenticator) verify(ctx context.Context, r *realm, name string, found *account, password string) error {
-	key := limitKey{authn.Source(ctx), join(r.name, name)}
+	key := limitKey{authn.Source(ctx), join(r.Name, name)}
 	if a.logins.Exhausted(key) {
 		a.cfg.Failures.Count(ctx, authn.ReasonLimited)
 		return errTooManyFailures
@@ -44,8 +44,8 @@ func (a *Authenticator) verify(ctx context.Context, r *realm, name string, found
 		return nil
 	}
 	queue := "" // invented names must not get queues of their own
-	if r.exists() {
-		queue = r.name.Tenant
+	if r.Exists() {
+		queue = r.Name.Tenant
 	}
 	err := a.hash(ctx, queue, func() error {
 		switch {

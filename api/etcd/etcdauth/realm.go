@@ -3,15 +3,13 @@ package etcdauth
 import (
 	"encoding/binary"
 	"encoding/json"
-	"fmt"
-	"iter"
 	"math"
 	"strconv"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 
 	"supercluster/api/core"
+	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -19,17 +17,16 @@ import (
 	"supercluster/secrets/envelope"
 )
 
-// The name of a setting is settingPrefix, the IDs of the tenant and the namespace, and one of the others.
+// The name of a setting is settingPrefix, the IDs of the tenant and the namespace, and the state or one of the others.
 const (
 	settingPrefix = rbac.SettingPrefix + "etcd/"
-	stateName     = "state"
 	userPrefix    = "user/"
 	rolePrefix    = "role/"
 )
 
 // SettingPrefix returns the text that starts the names of the settings of a namespace.
 func SettingPrefix(tenant, namespace uint32) string {
-	return fmt.Sprintf("%s%x/%x/", settingPrefix, tenant, namespace)
+	return settingPrefix + strconv.FormatUint(uint64(tenant), 16) + "/" + strconv.FormatUint(uint64(namespace), 16) + "/"
 }
 
 // root is the name of the user, and of the role, that may do everything in a namespace.
@@ -65,15 +62,12 @@ type permission struct {
 
 // realm is the users and roles of a namespace in one view.
 type realm struct {
-	name   registry.NamespaceKey
-	policy *rbac.Policy
+	logins.Realm
 	// store is the serial number of the core that has the namespace.
 	store   uint64
 	inGroup bool
 	// secrets is set in a group, which encrypts users because its witness must not be able to make their tokens.
 	secrets *envelope.Key
-	// prefix starts the names of its settings. It is empty if the namespace does not exist.
-	prefix string
 	// stored is the revision of the state record, which every change writes.
 	stored uint64
 	// changes counts the changes. enabledAt is its value when authentication was enabled, or 0.
@@ -81,17 +75,8 @@ type realm struct {
 }
 
 func realmOf(v *registry.View, name registry.NamespaceKey) realm {
-	r := realm{name: name, policy: v.Policy()}
-	tenant, namespace, exists := v.NamespaceIDs(name.Tenant, name.Namespace)
-	if !exists {
-		return r
-	}
-	text := append(make([]byte, 0, 64), settingPrefix...)
-	text = append(strconv.AppendUint(text, uint64(tenant), 16), '/')
-	text = append(strconv.AppendUint(text, uint64(namespace), 16), '/')
-	full := string(append(text, stateName...))
-	r.prefix = full[:len(text)]
-	switch state, found := r.policy.Setting(full); {
+	r := realm{Realm: logins.RealmAt(v, name, SettingPrefix)}
+	switch state, found := r.Get(logins.StateName); {
 	case !found:
 	case len(state.Value) < 16: // a damaged record must not disable authentication
 		r.stored, r.enabledAt = state.Revision, math.MaxUint64
@@ -117,39 +102,17 @@ func (r *realm) checkKey() error {
 	return err
 }
 
-func (r *realm) exists() bool { return r.prefix != "" }
-
 func (r *realm) enabled() bool { return r.enabledAt != 0 }
 
 func (r *realm) state() []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, r.changes), r.enabledAt)
 }
 
-// setting returns a record, whose revision is 0 if it does not exist.
-func (r *realm) setting(name string) rbac.Setting {
-	if !r.exists() {
-		return rbac.Setting{}
-	}
-	s, _ := r.policy.Setting(r.prefix + name)
-	return s
-}
-
-func (r *realm) has(name string) bool { return r.setting(name).Revision != 0 }
-
-// names lists the users or the roles, in order.
-func (r *realm) names(prefix string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for s := range r.policy.Settings(r.prefix + prefix) {
-			if !r.exists() || !yield(s.Name[len(r.prefix)+len(prefix):]) {
-				return
-			}
-		}
-	}
-}
+func (r *realm) has(name string) bool { return r.Setting(name).Revision != 0 }
 
 // load decodes a user or a role. It returns missing if there is none.
 func load[T user | role](r *realm, name string, missing error) (*T, error) {
-	s := r.setting(name)
+	s := r.Setting(name)
 	if s.Revision == 0 {
 		return nil, missing
 	}
@@ -171,15 +134,4 @@ func (r *realm) user(name string) (*user, error) { return load[user](r, userPref
 func (r *realm) role(name string) (*role, error) { return load[role](r, rolePrefix+name, errNoRole) }
 
 // Orphans lists the records of deleted namespaces. They have no effect, because IDs are never reused.
-func Orphans(v *registry.View) (keys []record.Key) {
-	for s := range v.Policy().Settings(settingPrefix) {
-		var tenant, namespace uint32
-		if _, err := fmt.Sscanf(strings.TrimPrefix(s.Name, settingPrefix), "%x/%x/", &tenant, &namespace); err != nil {
-			continue
-		}
-		if _, exists := v.NamespaceNamed(tenant, namespace); !exists {
-			keys = append(keys, rbac.SettingKey(s.Name))
-		}
-	}
-	return keys
-}
+func Orphans(v *registry.View) []record.Key { return logins.Orphans(v, settingPrefix) }

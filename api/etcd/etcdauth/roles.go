@@ -65,7 +65,7 @@ func (s service) RoleDelete(ctx context.Context, req *etcdserverpb.AuthRoleDelet
 		if d.enabled() && req.GetRole() == root {
 			return errManagement
 		}
-		for name := range d.names(userPrefix) {
+		for name := range d.Names(userPrefix) {
 			if u, err := d.user(name); err == nil && u.revoke(req.GetRole()) {
 				if err := d.put(userPrefix+name, u); err != nil {
 					return err

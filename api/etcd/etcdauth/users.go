@@ -74,7 +74,7 @@ func (s service) list(ctx context.Context, prefix string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Collect(r.names(prefix)), nil
+	return slices.Collect(r.Names(prefix)), nil
 }
 
 func (s service) UserList(ctx context.Context, _ *etcdserverpb.AuthUserListRequest) (*etcdserverpb.AuthUserListResponse, error) {

@@ -44,6 +44,7 @@ type Draft struct {
 	writes map[string]int
 	// exclusive is set if the change conflicts with every concurrent one.
 	exclusive bool
+	state     []byte
 	// discards is set if the change deletes a record that may be gone by then.
 	discards bool
 	// added and growth are the changes of the number and the size of the objects.
@@ -86,23 +87,36 @@ func (s *Service) ChangeIn(ctx context.Context, c *core.Caller, r *Realm, build 
 	return s.Change(ctx, c, r.API, r.Name, build)
 }
 
-func (s *Service) change(ctx context.Context, c *core.Caller, r *Realm, build func(*Draft) error) (res record.Result, err error) {
-	var d *Draft
+func (s *Service) change(ctx context.Context, c *core.Caller, r *Realm, build func(*Draft) error) (record.Result, error) {
+	return Commit(ctx, c, r.store, func(v *registry.View, d *Draft) error {
+		d.Realm = s.realmOf(r.store, v, r.API, r.Name)
+		d.author, d.secrets, d.regional = c.Principal.Name, r.store.Secrets(), r.regional
+		if v.Hold(r.Name) != 0 && !r.regional {
+			return errMoving // the view may lack what the other store has
+		}
+		if err := d.check(); err != nil {
+			return err
+		}
+		d.usage = s.usageOf(d.Realm)
+		if r.store == s.cfg.Core {
+			d.checkToken = s.cfg.CheckToken
+		}
+		if err := build(d); err != nil {
+			return err
+		}
+		return d.checkLimits()
+	})
+}
+
+// Commit is Change for a store, without the limits and checks of a Service. build must first set the Realm of the draft from the view.
+func Commit(ctx context.Context, c *core.Caller, store *core.Core, build func(*registry.View, *Draft) error) (record.Result, error) {
+	var res record.Result
+	var err error
+	d := &Draft{}
 	for range maxAttempts {
-		res, err = r.store.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
-			d = &Draft{Realm: s.realmOf(r.store, v, r.API, r.Name), author: c.Principal.Name, txn: txn, writes: map[string]int{}}
-			d.secrets, d.regional = r.store.Secrets(), r.regional
-			if v.Hold(r.Name) != 0 && !r.regional {
-				return errMoving // the view may lack what the other store has
-			}
-			if err := d.check(); err != nil {
-				return err
-			}
-			d.usage = s.usageOf(d.Realm)
-			if r.store == s.cfg.Core {
-				d.checkToken = s.cfg.CheckToken
-			}
-			if err := build(d); err != nil {
+		res, err = store.Grants.Change(ctx, c, nil, func(v *registry.View, txn *record.Txn) error {
+			d = &Draft{txn: txn, writes: map[string]int{}}
+			if err := build(v, d); err != nil {
 				return err
 			}
 			return d.finish()
@@ -110,45 +124,52 @@ func (s *Service) change(ctx context.Context, c *core.Caller, r *Realm, build fu
 		if errors.Is(err, errUnchanged) {
 			return record.Result{}, nil
 		}
-		if gone := d != nil && d.discards && fault.Is(err, fault.NotFound); !gone && !fault.Is(err, fault.Conflict) {
+		if gone := d.discards && fault.Is(err, fault.NotFound); !gone && !fault.Is(err, fault.Conflict) {
 			break
 		}
 	}
-	if err == nil && d != nil && (d.discards || d.exclusive) {
-		r.store.Spread(ctx, res)
-		if r.regional {
-			r.store.Revoked(ctx)
+	if err == nil && (d.discards || d.exclusive) {
+		store.Spread(ctx, res)
+		if d.regional {
+			store.Revoked(ctx)
 		}
 	}
-	if err == nil && d != nil && len(d.tokens.Notes) > 0 {
+	if err == nil && len(d.tokens.Notes) > 0 {
 		d.tokens.Tenant, d.tokens.Namespace = d.Name.Tenant, d.Name.Namespace
 		c.Tokens = &d.tokens
 	}
 	return res, err
 }
 
+func (d *Draft) checkLimits() error {
+	if d.added <= 0 && d.growth <= 0 {
+		return nil
+	}
+	objects, size := d.added, d.growth
+	for s := range d.policy.Settings(d.prefix) {
+		objects, size = objects+1, size+len(s.Value)
+	}
+	if objects > MaxObjects || size > MaxBytes {
+		return fault.New(fault.Exhausted, "a namespace can have at most %d policies, login methods and roles, of %s in total",
+			MaxObjects, fault.Size(MaxBytes))
+	}
+	return d.reserveObjects()
+}
+
+// finish makes the transaction fail if a change of an object has come between.
 func (d *Draft) finish() error {
-	if len(d.txn.Then) == 0 {
+	if len(d.txn.Then) == 0 && d.state == nil {
 		return errUnchanged
 	}
-	if d.added > 0 || d.growth > 0 {
-		objects, size := d.added, d.growth
-		for s := range d.policy.Settings(d.prefix) {
-			objects, size = objects+1, size+len(s.Value)
-		}
-		if objects > MaxObjects || size > MaxBytes {
-			return fault.New(fault.Exhausted, "a namespace can have at most %d policies, login methods and roles, of %s in total", MaxObjects, fault.Size(MaxBytes))
-		}
-		if err := d.reserveObjects(); err != nil {
-			return err
-		}
-	}
-	key := rbac.SettingKey(d.prefix + stateName)
+	key := rbac.SettingKey(d.prefix + StateName)
 	if rbac.Require(d.txn, key, d.Revision()); d.exclusive {
-		d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnPut, Key: key})
+		d.txn.Then = append(d.txn.Then, record.TxnOp{Type: record.TxnPut, Key: key, Value: d.state})
 	}
 	return nil
 }
+
+// SetState stores a value in the state record, which is otherwise empty. The change is then committed even if it has no other write.
+func (d *Draft) SetState(value []byte) { d.state, d.exclusive = value, true }
 
 // CanKeepSecrets reports whether the store has a key for Spec.KeepSecret.
 func (d *Draft) CanKeepSecrets() bool {
@@ -174,11 +195,12 @@ func (d *Draft) Put(name string, v any) error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot encode %q", name)
 	}
-	d.put(name, value)
+	d.PutBytes(name, value)
 	return nil
 }
 
-func (d *Draft) put(name string, value []byte) {
+// PutBytes stores an object that is already encoded.
+func (d *Draft) PutBytes(name string, value []byte) {
 	old, exists := d.Get(name)
 	if d.growth, d.exclusive = d.growth+len(value)-len(old.Value), true; !exists {
 		d.added++
@@ -188,11 +210,12 @@ func (d *Draft) put(name string, value []byte) {
 
 // Remove deletes an object and its secret, if they exist. The tokens that it owns end.
 func (d *Draft) Remove(name string) {
-	d.remove(name)
-	d.remove(rbac.SealedPrefix + name)
+	d.RemoveObject(name)
+	d.RemoveObject(rbac.SealedPrefix + name)
 }
 
-func (d *Draft) remove(name string) {
+// RemoveObject deletes an object that has no secret, if it exists.
+func (d *Draft) RemoveObject(name string) {
 	if old, exists := d.Get(name); exists {
 		d.added, d.growth, d.exclusive = d.added-1, d.growth-len(old.Value), true
 		d.write(record.TxnOp{Type: record.TxnDelete, Key: rbac.SettingKey(d.prefix + name)})

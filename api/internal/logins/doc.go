@@ -4,6 +4,7 @@
 // Each API has a realm in every namespace: its policies, login methods and roles, which are stored as
 // access settings, and the tokens that name them. An API compiles the policies of a token together to
 // the rules of package access, which makes every decision.
+// The etcd API keeps its users and roles in a realm without tokens, through RealmAt and Commit.
 //
 // Invariants:
 //

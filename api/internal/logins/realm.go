@@ -15,8 +15,8 @@ import (
 	"supercluster/registry/rbac"
 )
 
-// stateName is the setting that every change of an object writes.
-const stateName = "state"
+// StateName is the setting that every change of an object writes.
+const StateName = "state"
 
 // Realm is the objects and tokens of one API in one namespace, in one view. It is immutable.
 type Realm struct {
@@ -37,17 +37,24 @@ type Realm struct {
 	err error
 }
 
+// RealmAt returns a realm that has only objects, whose names start with the prefix for the IDs of its namespace.
+func RealmAt(v *registry.View, in registry.NamespaceKey, prefixOf func(tenant, namespace uint32) string) Realm {
+	r := Realm{Name: in, view: v, local: v, policy: v.Policy()}
+	var exists bool
+	if r.tenant, r.namespace, exists = v.NamespaceIDs(in.Tenant, in.Namespace); exists {
+		r.prefix = prefixOf(r.tenant, r.namespace)
+	}
+	return r
+}
+
 func (s *Service) realmOf(store *core.Core, v *registry.View, api string, in registry.NamespaceKey) *Realm {
-	r := &Realm{API: api, Name: registry.NamespaceOf(in.Tenant, in.Namespace), store: store, view: v, policy: v.Policy()}
-	r.local = v
+	prefixOf := func(tenant, namespace uint32) string { return rbac.RealmName(tenant, namespace, api) }
+	r := RealmAt(v, registry.NamespaceOf(in.Tenant, in.Namespace), prefixOf)
+	r.API, r.store = api, store
 	if store != s.cfg.Core {
 		r.local = s.cfg.Views.View()
 	}
-	var exists bool
-	if r.tenant, r.namespace, exists = v.NamespaceIDs(r.Name.Tenant, r.Name.Namespace); exists {
-		r.prefix = rbac.RealmName(r.tenant, r.namespace, api)
-	}
-	return r
+	return &r
 }
 
 // realmOfToken returns the realm of a token with a grant, or nil if its namespace was deleted.
@@ -77,6 +84,9 @@ func (r *Realm) AwaitChange(ctx context.Context, index uint64) {
 // Exists reports whether the namespace exists.
 func (r *Realm) Exists() bool { return r.prefix != "" }
 
+// Prefix starts the names of the settings of the realm.
+func (r *Realm) Prefix() string { return r.prefix }
+
 func (r *Realm) check() error {
 	if r.Exists() || r.err != nil {
 		return r.err
@@ -96,9 +106,12 @@ func (r *Realm) UnrestrictedGrants() bool {
 func (r *Realm) Policy() *rbac.Policy { return r.policy }
 
 // Revision is that of the last change of an object, or 0.
-func (r *Realm) Revision() uint64 {
-	s, _ := r.Get(stateName)
-	return s.Revision
+func (r *Realm) Revision() uint64 { return r.Setting(StateName).Revision }
+
+// Setting is like Get, but returns a record with revision 0 if there is no object.
+func (r *Realm) Setting(name string) rbac.Setting {
+	s, _ := r.Get(name)
+	return s
 }
 
 // Get returns the record of an object.
@@ -112,8 +125,11 @@ func (r *Realm) Get(name string) (rbac.Setting, bool) {
 // Names lists the objects whose names start with a prefix, in order and without the prefix.
 func (r *Realm) Names(prefix string) iter.Seq[string] {
 	return func(yield func(string) bool) {
+		if !r.Exists() {
+			return
+		}
 		for s := range r.policy.Settings(r.prefix + prefix) {
-			if !r.Exists() || !yield(s.Name[len(r.prefix)+len(prefix):]) {
+			if !yield(s.Name[len(r.prefix)+len(prefix):]) {
 				return
 			}
 		}
@@ -180,11 +196,12 @@ func Ended(v *registry.View, t *rbac.Token, now time.Time) bool {
 	return !exists || v.Policy().Ended(t, now)
 }
 
-// Orphans lists the objects of deleted namespaces. They have no effect, because IDs are never reused.
-func Orphans(v *registry.View) (keys []record.Key) {
-	for s := range v.Policy().Settings(rbac.RealmPrefix) {
+// Orphans lists the objects of deleted namespaces below a prefix, such as rbac.RealmPrefix. They
+// have no effect, because IDs are never reused.
+func Orphans(v *registry.View, prefix string) (keys []record.Key) {
+	for s := range v.Policy().Settings(prefix) {
 		var tenant, namespace uint32
-		if _, err := fmt.Sscanf(strings.TrimPrefix(s.Name, rbac.RealmPrefix), "%x/%x/", &tenant, &namespace); err != nil {
+		if _, err := fmt.Sscanf(strings.TrimPrefix(s.Name, prefix), "%x/%x/", &tenant, &namespace); err != nil {
 			continue
 		}
 		if _, exists := v.NamespaceNamed(tenant, namespace); !exists {

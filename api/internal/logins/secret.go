@@ -18,7 +18,7 @@ func random() (b [16]byte) {
 // PutSecret stores the secret of an object, encrypted. An empty text removes it.
 func (d *Draft) PutSecret(name, text string) error {
 	if name = rbac.SealedPrefix + name; text == "" {
-		d.remove(name)
+		d.RemoveObject(name)
 		return nil
 	}
 	sealed, err := rbac.Seal(d.secrets.Replacing(), rbac.SettingKey(d.prefix+name), []byte(text), random)
@@ -26,7 +26,7 @@ func (d *Draft) PutSecret(name, text string) error {
 		return err
 	}
 	value, err := proto.Marshal(sealed)
-	d.put(name, value)
+	d.PutBytes(name, value)
 	return err
 }
 
