@@ -59,9 +59,13 @@ func TestRemovedPeer_BeforeTheUpgrade(t *testing.T) {
 			if docs, err := state.Channels(a.store.pin()); err != nil || len(docs[0].Audience) > 0 {
 				t.Errorf("a removal at level 6 has changed the channels: %v, %v", docs, err)
 			}
-			a.setLevel(record.LevelRecovery)
+			a.setLevel(record.FeatureLevel)
 		}, a)
 		time.Sleep(time.Second)
+		if outdated, err := state.AudiencesOutdated(a.store.pin(), a.id); !outdated {
+			t.Fatalf("the audiences count as current: %v", err)
+		}
+		a.succeeds(a.fed().RewriteOwnDocument(t.Context(), record.Writer{})) // as upgrade.Steps does
 		a.put(config("app"), "two")
 		b.awaitApp(a, "two")
 		time.Sleep(time.Minute)

@@ -87,7 +87,6 @@ func (r *Region) refuseOlderMembers(ctx context.Context, f *node.Folder) error {
 	if err != nil {
 		return err
 	}
-	defer w.Close()
 	peers := r.members.peers(f.Roster())
 	w.SetMembers(peers, false)
 	if id, known := f.RegionID(); known {

@@ -117,7 +117,7 @@ func TestCertificate_IsNeverShown(t *testing.T) {
 	if _, err := OpenKey(secrets, NamespaceOf("", ""), moved); err == nil {
 		t.Error("the key of one certificate opens as that of another")
 	}
-	if _, leaves := record.ClassOf(record.KindCertificate, record.LevelKinds); leaves || put.Key.Scope != record.ScopeRegion {
+	if _, leaves := record.ClassOf(record.KindCertificate, record.FeatureLevel); leaves || put.Key.Scope != record.ScopeRegion {
 		t.Error("certificates leave the region, or have a home in another")
 	}
 }

@@ -60,6 +60,8 @@ type recordsRig struct {
 	// host and reserved are set if there are several regions. See reserve.
 	host     string
 	reserved []net.Listener
+	// stopped makes start only configure a region.
+	stopped bool
 }
 
 func newRecordsRig(t *testing.T, binary string) *recordsRig {
@@ -145,7 +147,8 @@ func (r *recordsRig) start(nodes int, settings map[string]any) {
 	r.must(err)
 	place := procs.Place{
 		Name: fmt.Sprint("dc", i+1), Identity: r.path(numbered("identity", "dc", i)), Settings: maps.Clone(settings),
-		Data: func(n int) string { return r.path(numbered(numbered("data", "dc", i), "n", n)) },
+		Stopped: r.stopped,
+		Data:    func(n int) string { return r.path(numbered(numbered("data", "dc", i), "n", n)) },
 		Federation: func(n int) (string, string, error) {
 			address := fmt.Sprint("127.0.0.1:", ports[n])
 			if r.host != "" {

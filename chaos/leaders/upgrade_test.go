@@ -17,10 +17,11 @@ import (
 	"supercluster/region/record"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
+	"supercluster/upgrade/floor"
 )
 
 // previousLevel is the feature level of the last release.
-const previousLevel = record.LevelSurvival
+const previousLevel = floor.Level
 
 // binaries returns the server that a variable names, and that of this version.
 func binaries(t *testing.T, variable string) (released, current string) {

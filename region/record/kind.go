@@ -327,13 +327,6 @@ func (k Kind) ChangesMembers(level uint32) bool {
 	return level >= LevelMembers && (k == KindMember || k == KindToken)
 }
 
-// LevelRoutes is the feature level from which nodes know routes that say more than hosts, prefix and service.
-const LevelRoutes = 5
-
-// LevelBackendTLS is the feature level from which nodes know TLS towards instances, and the checks https, tls and udp. The
-// version before it takes a check of an unknown type for one of TCP.
-const LevelBackendTLS = 5
-
 // level returns the feature level of a transaction: the highest of the kinds that it puts, and what their values need.
 func (t *Txn) level(as OpType) uint32 {
 	level := max(t.Needs, 1)

@@ -4,8 +4,6 @@ package record
 const (
 	// FeatureLevel is the highest level of entries that this version can apply.
 	FeatureLevel uint32 = 9
-	// BaseLevel is the level of released versions that do not report theirs. Every node of a region can apply it.
-	BaseLevel uint32 = 4
 	// LevelHardened is the first level that release 810831a cannot apply. docs/internals/formats.md lists the
 	// operations and fields that need it.
 	LevelHardened uint32 = 6

@@ -266,8 +266,6 @@ type Tenancy struct {
 	Value  []byte
 	Writer Writer
 	Trace  Trace
-	// Needs is as in Txn.
-	Needs uint32
 }
 
 // AlarmKind is a replicated alarm.

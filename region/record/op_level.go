@@ -27,8 +27,6 @@ func (op *Op) bodyLevel() uint32 {
 		return LevelSurvival
 	case op.Txn != nil:
 		return op.Txn.level(t)
-	case op.Tenancy != nil && op.Tenancy.Needs != 0:
-		return op.Tenancy.Needs
 	case op.Raise != nil:
 		return max(op.Raise.Level, LevelRaise)
 	case t == OpRecall || op.Place != nil && op.Place.State != 0 || op.usesDeferral():

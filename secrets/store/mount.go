@@ -7,7 +7,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
 )
@@ -54,9 +53,6 @@ func (s *Store) MountOf(ctx context.Context, in registry.NamespaceKey, m *pb.Sec
 	}
 	return s.mounts.MountOf(ctx, in, m)
 }
-
-// StoresMounts reports whether all servers of the region keep Secret.vault_mount.
-func (s *Store) StoresMounts() bool { return s.HasLevel(record.LevelSurvival) }
 
 type throughKey struct{}
 

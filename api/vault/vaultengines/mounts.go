@@ -50,7 +50,7 @@ func (s *Space) Enable(ctx context.Context, m Mount, adopt bool) error {
 		}
 		return cmp.Or(s.mayServe(&m), t.setMount(m.ID, &m))
 	})
-	if err != nil || m.Folder == "" || !s.engines.store.StoresMounts() {
+	if err != nil || m.Folder == "" {
 		return err
 	}
 	folder := m.Folder

@@ -124,7 +124,7 @@ func (s *Space) releaseSecret(ctx context.Context, m *Mount, name string, others
 	return s.editSecret(ctx, m, name, func(d *store.Draft) error {
 		if m.destroys(d, others) {
 			d.Secret = nil
-		} else if !isCopy(d.Secret) && secretspec.SpareMount(name) == "" && s.engines.store.StoresMounts() {
+		} else if !isCopy(d.Secret) && secretspec.SpareMount(name) == "" {
 			d.Secret.VaultMount = BuiltIn
 		}
 		return nil

@@ -161,7 +161,7 @@ func (s *Space) findSecret(name string) *pb.Secret {
 }
 
 // StoresConfig reports whether the region can store Mount.Config.
-func (s *Space) StoresConfig() bool { return s.missing == nil && s.engines.store.StoresMounts() }
+func (s *Space) StoresConfig() bool { return s.missing == nil }
 
 func (s *Space) key(name string) record.Key {
 	key := s.base

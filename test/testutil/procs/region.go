@@ -48,6 +48,8 @@ type Place struct {
 	// CA turns TLS on, with Operator as the operator. The folder of the group gets ca.pem, ops.pem and ops.key, so all
 	// regions of a group must have the same CA.
 	CA *testca.Authority
+	// Stopped configures the nodes without starting them.
+	Stopped bool
 	// Secrets gives the nodes a random key for secrets.
 	Secrets bool
 	// TLS is what clients use if Settings turn TLS on; nil: plaintext.
@@ -141,9 +143,15 @@ func (g *Group) StartRegionAt(ctx context.Context, binary string, n int, place P
 			return nil, err
 		}
 		r.args = append(r.args, []string{binary, "server", "--config", r.Configs[i]})
+		if place.Stopped {
+			continue
+		}
 		if err := r.start(i, "--bootstrap"); err != nil {
 			return nil, err
 		}
+	}
+	if place.Stopped {
+		return r, nil
 	}
 	return r, WaitUntil(ctx, "our region "+place.Name, r.findLeader, r.Servers...)
 }
