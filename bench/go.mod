@@ -3,11 +3,11 @@ module supercluster/bench
 go 1.27.0
 
 require (
+	codeberg.org/miekg/dns v0.6.134
 	github.com/corazawaf/coraza-coreruleset/v4 v4.25.0
 	github.com/envoyproxy/go-control-plane v0.15.0
 	github.com/envoyproxy/go-control-plane/envoy v1.40.1-0.20261014170222-9c4befd3c419
 	github.com/go-zookeeper/zk v1.0.4
-	github.com/miekg/dns v1.1.76
 	github.com/prometheus/client_model v0.6.3
 	github.com/quic-go/quic-go v0.67.0
 	github.com/redis/go-redis/v9 v9.24.1

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -31,25 +31,19 @@ func TestAmplification(t *testing.T) {
 			for _, edns := range []bool{false, true} {
 				m := question(name, kind)
 				if edns {
-					m.SetEdns0(4096, true)
+					m.UDPSize, m.Security = 4096, true
 				}
-				packet, err := m.Pack()
-				if err != nil {
-					t.Fatal(err)
-				}
+				packet := encode(t, m)
 				work := newScratch()
 				near := len(r.answer(work, packet, viaUDP))
 				work.remote = true
 				out := r.answer(work, packet, viaUDP)
-				var got mdns.Msg
-				if err := got.Unpack(out); err != nil {
-					t.Fatal(err)
-				}
+				got := decode(t, out)
 				if len(out) > 3*len(packet) {
 					t.Errorf("%s %s: %d bytes brought %d", name, mdns.TypeToString[kind], len(packet), len(out))
 				}
 				if whole := ask(t, r, m, viaTCP); len(got.Answer) < len(whole.Answer) != got.Truncated || got.Rcode != whole.Rcode {
-					t.Errorf("%s %s: %d of %d records, %v", name, mdns.TypeToString[kind], len(got.Answer), len(whole.Answer), got.MsgHdr)
+					t.Errorf("%s %s: %d of %d records, %v", name, mdns.TypeToString[kind], len(got.Answer), len(whole.Answer), got.MsgHeader)
 				}
 				if strings.HasPrefix(name, "big") && (kind == mdns.TypeA || kind == mdns.TypeSRV) {
 					t.Logf("%s, EDNS %v: %d bytes brought %d, to this machine %d", mdns.TypeToString[kind], edns, len(packet), len(out), near)

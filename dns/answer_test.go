@@ -1,13 +1,14 @@
 package dns
 
 import (
+	"bytes"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 	"go.opentelemetry.io/otel/metric/noop"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -62,37 +63,41 @@ func newResponder(t testing.TB, view func() *registry.View) *responder {
 // ask sends a message to the responder and parses the response with a DNS library.
 func ask(t testing.TB, r *responder, m *mdns.Msg, via transport) *mdns.Msg {
 	t.Helper()
-	packet, err := m.Pack()
-	if err != nil {
-		t.Fatal(err)
-	}
-	raw := r.answer(newScratch(), packet, via)
+	raw := r.answer(newScratch(), encode(t, m), via)
 	if raw == nil {
 		t.Fatal("no answer")
 	}
-	var out mdns.Msg
-	if err := out.Unpack(raw); err != nil {
-		t.Fatalf("the answer does not parse: %v\n%x", err, raw)
+	out := decode(t, raw)
+	if out.ID != m.ID || !out.Response || out.RecursionAvailable || out.RecursionDesired != m.RecursionDesired {
+		t.Errorf("header %+v for %+v", out.MsgHeader, m.MsgHeader)
 	}
-	if out.Id != m.Id || !out.Response || out.RecursionAvailable || out.RecursionDesired != m.RecursionDesired {
-		t.Errorf("header %+v for %+v", out.MsgHdr, m.MsgHdr)
-	}
-	return &out
+	return out
 }
 
-func question(name string, kind uint16) *mdns.Msg {
-	m := new(mdns.Msg)
-	m.SetQuestion(name, kind)
+func encode(t testing.TB, m *mdns.Msg) []byte {
+	t.Helper()
+	if err := m.Pack(); err != nil {
+		t.Fatal(err)
+	}
+	return bytes.Clone(m.Data)
+}
+
+func decode(t testing.TB, packet []byte) *mdns.Msg {
+	t.Helper()
+	m := &mdns.Msg{Data: packet}
+	if err := m.Unpack(); err != nil {
+		t.Fatalf("the answer does not parse: %v\n%x", err, packet)
+	}
 	return m
 }
+
+func question(name string, kind uint16) *mdns.Msg { return mdns.NewMsg(name, kind) }
 
 // lines prints records for comparison: fields separated by one space, and sorted, since responses are shuffled.
 func lines(rrs []mdns.RR) []string {
 	out := []string{}
 	for _, rr := range rrs {
-		if rr.Header().Rrtype != mdns.TypeOPT {
-			out = append(out, strings.Join(strings.Fields(rr.String()), " "))
-		}
+		out = append(out, strings.Join(strings.Fields(rr.String()), " "))
 	}
 	slices.Sort(out)
 	return out
@@ -104,7 +109,7 @@ func TestAnswers(t *testing.T) {
 	soa := func(zone string) []string {
 		return []string{fmt.Sprintf("%[1]s 3 IN SOA ns.%[1]s hostmaster.%[1]s %[2]d 3600 600 86400 3", zone, s.View().At().Data)}
 	}
-	ok, nx, refused := mdns.RcodeSuccess, mdns.RcodeNameError, mdns.RcodeRefused
+	const ok, nx, refused = mdns.RcodeSuccess, mdns.RcodeNameError, mdns.RcodeRefused
 	const domain = "sc.internal."
 	srvOf := func(name string) []string {
 		return []string{
@@ -122,7 +127,7 @@ func TestAnswers(t *testing.T) {
 	tests := []struct {
 		name  string
 		kind  uint16
-		code  int
+		code  uint16
 		want  []string
 		extra []string
 	}{
@@ -225,7 +230,7 @@ func TestAnswers(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name+"/"+mdns.TypeToString[tt.kind], func(t *testing.T) {
 			m := question(tt.name, tt.kind)
-			m.SetEdns0(4096, false)
+			m.UDPSize = 4096
 			for _, round := range []string{"built", "cached"} {
 				got := ask(t, r, m, viaUDP)
 				if got.Rcode != tt.code || got.Truncated {
@@ -234,7 +239,7 @@ func TestAnswers(t *testing.T) {
 				if got.Authoritative != (tt.code != refused) {
 					t.Errorf("%s: authoritative = %v", round, got.Authoritative)
 				}
-				if got.Question[0] != m.Question[0] {
+				if got.Question[0].String() != m.Question[0].String() {
 					t.Errorf("%s: question %v, want it as it was: %v", round, got.Question, m.Question)
 				}
 				if have := lines(got.Answer); !slices.Equal(have, append([]string{}, tt.want...)) {
@@ -271,7 +276,7 @@ func TestAnswers_FollowTheView(t *testing.T) {
 		t.Fatalf("passing: %v", got.Answer)
 	}
 	s.health("down", "d1", "tcp", pb.Health_HEALTH_CRITICAL)
-	if got := ask(t, r, m, viaUDP); len(got.Answer) != 1 || got.Answer[0].Header().Ttl != shortTTL {
+	if got := ask(t, r, m, viaUDP); len(got.Answer) != 1 || got.Answer[0].Header().TTL != shortTTL {
 		t.Fatalf("critical, so the last known one: %v", got)
 	}
 	closed, _, err := registry.PutServiceOp(s.View(), &pb.Service{Name: "down", FailClosed: true}, 0, registry.Write{})
@@ -326,21 +331,24 @@ func TestMessages(t *testing.T) {
 	tests := []struct {
 		name string
 		edit func(*mdns.Msg)
-		code int
+		code uint16
 	}{
 		{"plain", func(*mdns.Msg) {}, mdns.RcodeSuccess},
 		{"no recursion desired", func(m *mdns.Msg) { m.RecursionDesired = false }, mdns.RcodeSuccess},
-		{"chaos class", func(m *mdns.Msg) { m.Question[0].Qclass = mdns.ClassCHAOS }, mdns.RcodeRefused},
-		{"any class", func(m *mdns.Msg) { m.Question[0].Qclass = mdns.ClassANY }, mdns.RcodeRefused},
+		{"chaos class", func(m *mdns.Msg) { m.Question[0].Header().Class = mdns.ClassCHAOS }, mdns.RcodeRefused},
+		{"any class", func(m *mdns.Msg) { m.Question[0].Header().Class = mdns.ClassANY }, mdns.RcodeRefused},
 		{"notify", func(m *mdns.Msg) { m.Opcode = mdns.OpcodeNotify }, mdns.RcodeNotImplemented},
 		{"update", func(m *mdns.Msg) { m.Opcode = mdns.OpcodeUpdate }, mdns.RcodeNotImplemented},
 		{"no question", func(m *mdns.Msg) { m.Question = nil }, mdns.RcodeFormatError},
-		{"two questions", func(m *mdns.Msg) { m.Question = append(m.Question, m.Question[0]) }, mdns.RcodeFormatError},
+		// The library reserves no space for a second question. The compression of the additional record makes some.
+		{"two questions", func(m *mdns.Msg) {
+			m.Question, m.Extra = append(m.Question, txt(".")), []mdns.RR{txt(web)}
+		}, mdns.RcodeFormatError},
 		{"an answer in a query", func(m *mdns.Msg) { m.Answer = []mdns.RR{txt(web)} }, mdns.RcodeFormatError},
 		{"a stray additional record", func(m *mdns.Msg) { m.Extra = []mdns.RR{txt(web)} }, mdns.RcodeSuccess},
-		{"EDNS 0", func(m *mdns.Msg) { m.SetEdns0(1232, true) }, mdns.RcodeSuccess},
-		{"EDNS 1", func(m *mdns.Msg) { m.SetEdns0(1232, false); m.IsEdns0().SetVersion(1) }, mdns.RcodeBadVers},
-		{"two OPT", func(m *mdns.Msg) { m.SetEdns0(1232, false); m.Extra = append(m.Extra, m.Extra[0]) }, mdns.RcodeFormatError},
+		{"EDNS 0", func(m *mdns.Msg) { m.UDPSize, m.Security = 1232, true }, mdns.RcodeSuccess},
+		{"EDNS 1", func(m *mdns.Msg) { m.UDPSize, m.Version = 1232, 1 }, mdns.RcodeBadVers},
+		{"two OPT", func(m *mdns.Msg) { m.UDPSize, m.Extra = 1232, opt(1232) }, mdns.RcodeFormatError},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -350,17 +358,20 @@ func TestMessages(t *testing.T) {
 			if got.Rcode != tt.code {
 				t.Errorf("code %s, want %s", mdns.RcodeToString[got.Rcode], mdns.RcodeToString[tt.code])
 			}
-			if wantsOPT := m.IsEdns0() != nil; wantsOPT != (got.IsEdns0() != nil) {
-				t.Errorf("OPT in the answer: %v", got.IsEdns0())
-			} else if wantsOPT && (got.IsEdns0().UDPSize() != maxUDP || got.IsEdns0().Do() != m.IsEdns0().Do()) {
-				t.Errorf("OPT %v", got.IsEdns0())
+			if got.UDPSize != min(m.UDPSize, 1)*maxUDP || got.Security != m.Security {
+				t.Errorf("EDNS in the answer: size %d, DO %v", got.UDPSize, got.Security)
 			}
 		})
 	}
 }
 
+// opt returns an OPT record. Msg.UDPSize adds none for sizes up to 512.
+func opt(size int) []mdns.RR {
+	return []mdns.RR{&mdns.OPT{Hdr: mdns.Header{Name: ".", Class: uint16(size)}}}
+}
+
 func txt(name string) mdns.RR {
-	return &mdns.TXT{Hdr: mdns.RR_Header{Name: name, Rrtype: mdns.TypeTXT, Class: mdns.ClassINET}, Txt: []string{"x"}}
+	return &mdns.TXT{Hdr: mdns.Header{Name: name, Class: mdns.ClassINET}, Txt: []string{"x"}}
 }
 
 // A packet that is no query gets no response, so that two servers cannot be made to send packets to each other forever.
@@ -368,11 +379,7 @@ func TestPackets_Ignored(t *testing.T) {
 	r := newResponder(t, func() *registry.View { return registry.Empty("dc1") })
 	m := question("web.service.sc.internal.", mdns.TypeA)
 	m.Response = true
-	answer, err := m.Pack()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, packet := range [][]byte{nil, {1}, make([]byte, 11), answer} {
+	for _, packet := range [][]byte{nil, {1}, make([]byte, 11), encode(t, m)} {
 		if out := r.answer(newScratch(), packet, viaUDP); out != nil {
 			t.Errorf("%x was answered: %x", packet, out)
 		}

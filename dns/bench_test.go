@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -8,7 +9,9 @@ import (
 	"testing"
 	"time"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnstest"
+	"codeberg.org/miekg/dns/dnsutil"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -59,11 +62,7 @@ func three(name string) []*pb.Instance {
 }
 
 func pack(b testing.TB, name string, kind uint16) []byte {
-	packet, err := question(name, kind).Pack()
-	if err != nil {
-		b.Fatal(err)
-	}
-	return packet
+	return encode(b, question(name, kind))
 }
 
 // BenchmarkServer measures queries per second over loopback. For comparison it measures a server that only echoes packets
@@ -93,27 +92,20 @@ func BenchmarkServer(b *testing.B) {
 		load(b, srv.Addr(), packet)
 	})
 	b.Run("library", func(b *testing.B) {
-		conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+		handler := func(_ context.Context, w mdns.ResponseWriter, q *mdns.Msg) {
+			m := dnsutil.SetReply(new(mdns.Msg), q)
+			m.Authoritative = true
+			for i := range byte(3) {
+				m.Answer = append(m.Answer, &mdns.A{Hdr: *q.Question[0].Header(), Addr: netip.AddrFrom4([4]byte{10, 0, 0, i + 1})})
+			}
+			_, _ = m.WriteTo(w)
+		}
+		stop, address, err := dnstest.UDPServer("127.0.0.1:0", func(s *mdns.Server) { s.Handler = mdns.HandlerFunc(handler) })
 		if err != nil {
 			b.Fatal(err)
 		}
-		srv := &mdns.Server{PacketConn: conn, Handler: mdns.HandlerFunc(func(w mdns.ResponseWriter, q *mdns.Msg) {
-			m := new(mdns.Msg)
-			m.SetReply(q)
-			m.Authoritative = true
-			for i := range 3 {
-				m.Answer = append(m.Answer, &mdns.A{
-					Hdr: mdns.RR_Header{Name: q.Question[0].Name, Rrtype: mdns.TypeA, Class: mdns.ClassINET},
-					A:   net.IPv4(10, 0, 0, byte(i+1)),
-				})
-			}
-			_ = w.WriteMsg(m)
-		})}
-		done := make(chan struct{})
-		go func() { defer close(done); _ = srv.ActivateAndServe() }()
-		load(b, conn.LocalAddr().String(), packet)
-		_ = srv.Shutdown()
-		<-done
+		defer stop()
+		load(b, address, packet)
 	})
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"weak"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"

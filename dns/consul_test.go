@@ -3,12 +3,13 @@ package dns
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
+	"net/netip"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
 	"supercluster/registry"
 )
@@ -120,7 +121,7 @@ func TestConsul_NativeNamesKeepTheirAnswers(t *testing.T) {
 
 func TestConsul_BeforeTheCatalog(t *testing.T) {
 	r := consulResponder(t, "corp", nil)
-	for name, want := range map[string]int{
+	for name, want := range map[string]uint16{
 		"web.service.corp.": mdns.RcodeServerFailure, "1.0.0.10.in-addr.arpa.": mdns.RcodeServerFailure,
 		"web.service.sc.internal.": mdns.RcodeSuccess, "10.in-addr.arpa.": mdns.RcodeRefused,
 	} {
@@ -167,10 +168,12 @@ func TestConsul_NearestToTheClientSubnet(t *testing.T) {
 		return res
 	}))
 	for last := range byte(8) {
-		m := question("near.query.corp.", mdns.TypeA).SetEdns0(1232, false)
-		m.IsEdns0().Option = []mdns.EDNS0{&mdns.EDNS0_SUBNET{Code: mdns.EDNS0SUBNET, Family: 1, SourceNetmask: 32, Address: net.IPv4(10, 9, 0, last)}}
+		m := question("near.query.corp.", mdns.TypeA)
+		subnet := mdns.SUBNET{Family: 1, Netmask: 32, Address: netip.AddrFrom4([4]byte{10, 9, 0, last})}
+		m.UDPSize, m.Pseudo = 1232, []mdns.RR{&subnet}
 		got, want := ask(t, r, m, viaUDP), fmt.Sprint("10.9.0.", last)
-		if options := fmt.Sprint(got.IsEdns0().Option); len(got.Answer) != 8 || !strings.HasPrefix(addresses(got), want) || options != "["+want+"/32/32]" {
+		subnet.Scope = 32
+		if len(got.Answer) != 8 || !strings.HasPrefix(addresses(got), want) || !reflect.DeepEqual(got.Pseudo, m.Pseudo) {
 			t.Errorf("from %s: %v", want, got)
 		}
 	}
@@ -204,20 +207,18 @@ func TestConsul_RandomQueries(t *testing.T) {
 		limit, via := minUDP, transport(random.IntN(2))
 		if random.IntN(2) == 0 {
 			limit = 4096
-			m.SetEdns0(4096, false)
+			m.UDPSize = 4096
 		}
-		packet, err := m.Pack()
-		if err != nil {
-			t.Fatal(err)
-		}
+		packet := encode(t, m)
 		if work.remote = random.IntN(3) == 0; via == viaTCP {
 			limit = maxTCP
 		} else if work.remote {
 			limit = min(limit, maxUDP, maxAmplification*len(packet))
 		}
-		out, got := r.answer(work, packet, via), new(mdns.Msg)
-		if err := got.Unpack(out); err != nil || len(out) > limit || got.Rcode == mdns.RcodeServerFailure {
-			t.Fatalf("%v: %d bytes with a limit of %d, %v: %v", m.Question, len(out), limit, err, got)
+		out := r.answer(work, packet, via)
+		got := decode(t, out)
+		if len(out) > limit || got.Rcode == mdns.RcodeServerFailure {
+			t.Fatalf("%v: %d bytes with a limit of %d: %v", m.Question, len(out), limit, got)
 		}
 		if got.Truncated && len(out) < limit-2*maxNameSize-700 {
 			t.Fatalf("%v: truncated at %d of %d bytes", m.Question, len(out), limit)

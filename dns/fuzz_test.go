@@ -4,18 +4,12 @@ import (
 	"bytes"
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 )
 
 // FuzzAnswer tests I2: any packet gets a response that can be parsed and fits, or none.
 func FuzzAnswer(f *testing.F) {
-	seed := func(m *mdns.Msg) {
-		packet, err := m.Pack()
-		if err != nil {
-			f.Fatal(err)
-		}
-		f.Add(packet)
-	}
+	seed := func(m *mdns.Msg) { f.Add(encode(f, m)) }
 	for _, name := range []string{
 		".", "sc.internal.", "web.service.sc.internal.", "_web._tcp.consul.", "0a000001.addr.sc.internal.", "v1.web.service.team-a.ns.sc.internal.",
 		"web.service.dc2.sc.internal.", "web.service.global.consul.", "_web._tcp.team-a.ns.eu.sc.internal.", "ns.dc2.consul.",
@@ -23,7 +17,7 @@ func FuzzAnswer(f *testing.F) {
 		for _, kind := range []uint16{mdns.TypeA, mdns.TypeSRV, mdns.TypeTXT, mdns.TypeSOA, mdns.TypeNS, mdns.TypeANY} {
 			m := question(name, kind)
 			seed(m)
-			m.SetEdns0(600, true)
+			m.UDPSize, m.Security = 600, true
 			seed(m)
 		}
 	}
@@ -49,12 +43,9 @@ func FuzzAnswer(f *testing.F) {
 			if !bytes.Equal(out[:2], packet[:2]) || out[2]&0x80 == 0 {
 				t.Fatalf("head %x for %x", out[:headerSize], packet)
 			}
-			var m mdns.Msg
-			if err := m.Unpack(out); err != nil {
-				t.Fatalf("%x was answered by %x: %v", packet, out, err)
-			}
+			m := decode(t, out)
 			if m.Rcode == mdns.RcodeServerFailure || m.Truncated && len(m.Answer) == 0 {
-				t.Fatalf("%x was answered by %v", packet, &m)
+				t.Fatalf("%x was answered by %v", packet, m)
 			}
 		}
 		if out := r.retryOverTCP(work, packet); len(out) > max(len(packet), headerSize) {

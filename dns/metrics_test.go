@@ -3,7 +3,7 @@ package dns
 import (
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/plan"
@@ -37,7 +37,7 @@ func TestRegions_FollowTheirOrder(t *testing.T) {
 		reach = step.reach
 		for range 2 { // the second one is from the cache
 			got := ask(t, r, question("db.service.sc.internal.", mdns.TypeA), viaUDP)
-			if addresses(got) != step.want || got.Answer[0].Header().Ttl != step.ttl {
+			if addresses(got) != step.want || got.Answer[0].Header().TTL != step.ttl {
 				t.Errorf("%s: %v, want %s with TTL %d", step.what, got.Answer, step.want, step.ttl)
 			}
 		}
@@ -50,15 +50,9 @@ func TestAnswers_LastKnownIsMarked(t *testing.T) {
 	r := newResponder(t, s.View)
 	s.health("down", "d1", "tcp", pb.Health_HEALTH_CRITICAL)
 	m := question("down.service.sc.internal.", mdns.TypeA)
-	m.SetEdns0(1232, false)
+	m.UDPSize = 1232
 	got := ask(t, r, m, viaUDP)
-	marked := false
-	for _, o := range got.IsEdns0().Option {
-		if e, ok := o.(*mdns.EDNS0_EDE); ok && e.InfoCode == mdns.ExtendedErrorCodeStaleAnswer {
-			marked = true
-		}
-	}
-	if len(got.Answer) != 1 || !marked {
+	if marked := stale(got) == int(mdns.ExtendedErrorStaleAnswer); len(got.Answer) != 1 || !marked {
 		t.Errorf("marked %v: %v", marked, got)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -70,7 +70,7 @@ func regions(t testing.TB) *store {
 func addresses(m *mdns.Msg) string {
 	var out []string
 	for _, rr := range m.Answer {
-		out = append(out, strings.TrimPrefix(rr.String(), rr.Header().String()))
+		out = append(out, rr.Data().String())
 	}
 	return strings.Join(out, " ")
 }
@@ -183,7 +183,7 @@ func TestRegions_ServicesAndTexts(t *testing.T) {
 		got := ask(t, r, question(tt.name, tt.kind), viaTCP)
 		var have, want []string
 		for _, rr := range got.Answer {
-			text := strings.TrimPrefix(rr.String(), rr.Header().String())
+			text := rr.Data().String()
 			have = append(have, strings.TrimSuffix(text, ".addr.sc.internal."))
 		}
 		slices.Sort(have)
@@ -194,7 +194,7 @@ func TestRegions_ServicesAndTexts(t *testing.T) {
 			t.Errorf("%s %s: %q, want %q", tt.name, mdns.TypeToString[tt.kind], have, want)
 		}
 		for _, rr := range got.Extra {
-			if m := ask(t, r, question(rr.Header().Name, rr.Header().Rrtype), viaUDP); len(m.Answer) != 1 {
+			if m := ask(t, r, question(rr.Header().Name, mdns.RRToType(rr)), viaUDP); len(m.Answer) != 1 {
 				t.Errorf("the target %s does not resolve", rr.Header().Name)
 			}
 		}
@@ -245,11 +245,9 @@ func oldIf(old func(region [16]byte) bool) func() func([16]byte) (time.Duration,
 
 // stale returns the extended error code of a response, or -1 if there is none.
 func stale(m *mdns.Msg) int {
-	if opt := m.IsEdns0(); opt != nil {
-		for _, o := range opt.Option {
-			if e, ok := o.(*mdns.EDNS0_EDE); ok {
-				return int(e.InfoCode)
-			}
+	for _, o := range m.Pseudo {
+		if e, ok := o.(*mdns.EDE); ok {
+			return int(e.InfoCode)
 		}
 	}
 	return -1
@@ -286,9 +284,9 @@ func TestRegions_StaleCopies(t *testing.T) {
 			m := question(tt.name+".sc.internal.", tt.kind)
 			want := -1
 			if edns {
-				m.SetEdns0(1232, false)
+				m.UDPSize = 1232
 				if tt.stale {
-					want = int(mdns.ExtendedErrorCodeStaleAnswer)
+					want = int(mdns.ExtendedErrorStaleAnswer)
 				}
 			}
 			for range 2 {
@@ -300,9 +298,9 @@ func TestRegions_StaleCopies(t *testing.T) {
 		}
 	}
 	m := question("web.service.dc2.sc.internal.", mdns.TypeA)
-	m.SetEdns0(1232, true)
+	m.UDPSize, m.Security = 1232, true
 	clear(old) // called for each response, even from the cache
-	if got := ask(t, r, m, viaUDP); stale(got) != -1 || !got.IsEdns0().Do() {
+	if got := ask(t, r, m, viaUDP); stale(got) != -1 || !got.Security {
 		t.Errorf("caught up: %v", got)
 	}
 }
@@ -396,8 +394,8 @@ func TestRegions_AgesAreOfBeforeTheView(t *testing.T) {
 		return func([16]byte) (time.Duration, bool) { return before, true }
 	}
 	m := question("web.service.dc2.sc.internal.", mdns.TypeA)
-	m.SetEdns0(1232, false)
-	for _, want := range []int{int(mdns.ExtendedErrorCodeStaleAnswer), -1} {
+	m.UDPSize = 1232
+	for _, want := range []int{int(mdns.ExtendedErrorStaleAnswer), -1} {
 		if got := ask(t, r, m, viaUDP); stale(got) != want {
 			t.Errorf("extended error %d, want %d", stale(got), want)
 		}
@@ -407,7 +405,7 @@ func TestRegions_AgesAreOfBeforeTheView(t *testing.T) {
 func TestRegions_IncompleteRegionDeniesNoName(t *testing.T) {
 	r := newResponder(t, regions(t).View)
 	r.incomplete = func() bool { return true }
-	for name, want := range map[string]int{"web": mdns.RcodeSuccess, "lost": mdns.RcodeServerFailure} {
+	for name, want := range map[string]uint16{"web": mdns.RcodeSuccess, "lost": mdns.RcodeServerFailure} {
 		if got := ask(t, r, question(name+".service.sc.internal.", mdns.TypeA), viaUDP); got.Rcode != want || len(got.Ns) > 0 {
 			t.Errorf("%s: %v", name, got)
 		}

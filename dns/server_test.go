@@ -13,12 +13,13 @@ import (
 	"testing"
 	"time"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testdns"
 )
 
 // serve runs a server until the test ends.
@@ -61,9 +62,8 @@ func exampleConfig(t testing.TB) Config {
 func TestServer_UDPAndTCP(t *testing.T) {
 	s := serve(t, exampleConfig(t))
 	for _, network := range []string{"udp", "tcp"} {
-		c := &mdns.Client{Net: network, Timeout: 5 * time.Second}
 		for range 20 {
-			got, _, err := c.Exchange(question("web.service.sc.internal.", mdns.TypeA), s.Addr())
+			got, err := testdns.Exchange(t.Context(), question("web.service.sc.internal.", mdns.TypeA), network, s.Addr())
 			if err != nil {
 				t.Fatalf("%s: %v", network, err)
 			}
@@ -88,7 +88,7 @@ func TestServer_AnswersFromTheAddressAsked(t *testing.T) {
 				continue
 			}
 			// A connected socket receives packets only from the address that it sent to.
-			got, err := mdns.Exchange(question("web.service.sc.internal.", mdns.TypeA), net.JoinHostPort(host, port))
+			got, err := mdns.Exchange(t.Context(), question("web.service.sc.internal.", mdns.TypeA), "udp", net.JoinHostPort(host, port))
 			if err != nil || len(got.Answer) != 2 {
 				t.Errorf("listening on %s, asked at %s: %v, %v", listen, host, got, err)
 			}
@@ -111,14 +111,14 @@ func TestServer_TruncatedThenTCP(t *testing.T) {
 	}
 	s := serve(t, Config{View: reg.View, RatePerSource: -1})
 	m := question("big.service.sc.internal.", mdns.TypeSRV)
-	got, err := mdns.Exchange(m, s.Addr())
+	got, err := testdns.Exchange(t.Context(), m, "udp", s.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !got.Truncated || len(got.Answer) == 0 {
 		t.Errorf("UDP: truncated %v, %d records", got.Truncated, len(got.Answer))
 	}
-	got, _, err = (&mdns.Client{Net: "tcp"}).Exchange(m, s.Addr())
+	got, err = testdns.Exchange(t.Context(), m, "tcp", s.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,10 +139,7 @@ func TestServer_RateLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	packet, err := question("web.service.sc.internal.", mdns.TypeA).Pack()
-	if err != nil {
-		t.Fatal(err)
-	}
+	packet := pack(t, "web.service.sc.internal.", mdns.TypeA)
 	const sent = 100
 	began := time.Now()
 	for range sent {
@@ -163,10 +160,7 @@ func TestServer_RateLimit(t *testing.T) {
 		if err != nil {
 			break
 		}
-		var m mdns.Msg
-		if err := m.Unpack(buf[:n]); err != nil {
-			t.Fatal(err)
-		}
+		m := decode(t, buf[:n])
 		switch {
 		case len(m.Answer) > 0:
 			full++
@@ -180,7 +174,7 @@ func TestServer_RateLimit(t *testing.T) {
 	if !enough() || full > allowed || slipped > 45 {
 		t.Errorf("of %d queries %d were answered and %d sent to TCP; want 10 and 45", sent, full, slipped)
 	}
-	got, _, err := (&mdns.Client{Net: "tcp"}).Exchange(question("web.service.sc.internal.", mdns.TypeA), s.Addr())
+	got, err := testdns.Exchange(t.Context(), question("web.service.sc.internal.", mdns.TypeA), "tcp", s.Addr())
 	if err != nil || len(got.Answer) != 2 {
 		t.Errorf("TCP: %v, %v", got, err)
 	}
@@ -222,12 +216,9 @@ func TestServer_TCPLimits(t *testing.T) {
 			t.Errorf("the connection that sent %x is still open", bad)
 		}
 	}
-	c := &mdns.Conn{Conn: open[10]}
 	for range 3 {
-		if err := c.WriteMsg(question("web.service.sc.internal.", mdns.TypeA)); err != nil {
-			t.Fatal(err)
-		}
-		if m, err := c.ReadMsg(); err != nil || len(m.Answer) != 2 {
+		m, _, err := mdns.NewClient().ExchangeWithConn(t.Context(), question("web.service.sc.internal.", mdns.TypeA), open[10])
+		if err != nil || len(m.Answer) != 2 {
 			t.Fatalf("%v, %v", m, err)
 		}
 	}
@@ -293,8 +284,8 @@ func TestServer_UnderChange(t *testing.T) {
 		}
 	}()
 	for i := range 300 {
-		c := &mdns.Client{Net: []string{"udp", "tcp"}[i%2], Timeout: 5 * time.Second}
-		got, _, err := c.Exchange(question("web.service.sc.internal.", []uint16{mdns.TypeA, mdns.TypeSRV}[i/2%2]), s.Addr())
+		m := question("web.service.sc.internal.", []uint16{mdns.TypeA, mdns.TypeSRV}[i/2%2])
+		got, err := testdns.Exchange(t.Context(), m, []string{"udp", "tcp"}[i%2], s.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,7 +3,7 @@ package dns
 import (
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )

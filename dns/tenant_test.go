@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
@@ -113,8 +113,10 @@ func TestTenants_RegionWithoutAHealthyInstance(t *testing.T) {
 		s.Do(op)
 		s.imported(2, &pb.Instance{Tenant: tenant, Service: "web", Id: "b", Address: "10.2.0.1", Port: 80})
 		want := func(suffix, address string, marked bool) {
-			m := ask(t, r, question(name+suffix+".sc.internal.", mdns.TypeA).SetEdns0(1232, false), viaUDP)
-			if m.Rcode != mdns.RcodeSuccess || addresses(m) != address || marked != (stale(m) == int(mdns.ExtendedErrorCodeStaleAnswer)) {
+			q := question(name+suffix+".sc.internal.", mdns.TypeA)
+			q.UDPSize = 1232
+			m := ask(t, r, q, viaUDP)
+			if m.Rcode != mdns.RcodeSuccess || addresses(m) != address || marked != (stale(m) == int(mdns.ExtendedErrorStaleAnswer)) {
 				t.Errorf("want %q and stale %t: %v", address, marked, m)
 			}
 		}

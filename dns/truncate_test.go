@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -52,12 +52,12 @@ func TestTruncation(t *testing.T) {
 		limit := minUDP
 		if rapid.Bool().Draw(t, "EDNS") {
 			limit = rapid.IntRange(0, 4096).Draw(t, "buffer")
-			m.SetEdns0(uint16(limit), false)
+			m.Extra = opt(limit)
 			limit = max(limit, minUDP)
 		}
 		got := ask(t2b(t), r, m, viaUDP)
 		have := lines(got.Answer)
-		if size := packed(t, r, m); size > limit {
+		if size := len(got.Data); size > limit {
 			t.Fatalf("the answer has %d bytes, the client takes %d", size, limit)
 		}
 		if got.Truncated != (len(have) < len(all)) {
@@ -75,14 +75,6 @@ func TestTruncation(t *testing.T) {
 			}
 		}
 	})
-}
-
-func packed(t *rapid.T, r *responder, m *mdns.Msg) int {
-	packet, err := m.Pack()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return len(r.answer(newScratch(), packet, viaUDP))
 }
 
 // wrapped lets functions that take a testing.TB report to rapid.

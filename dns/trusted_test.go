@@ -2,12 +2,14 @@ package dns
 
 import (
 	"log/slog"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
+	"supercluster/test/testutil/testdns"
 	"supercluster/test/testutil/testlog"
 	"supercluster/test/testutil/wait"
 )
@@ -18,7 +20,7 @@ func TestTrusted_IsNeitherLimitedNorTruncated(t *testing.T) {
 	for _, trusted := range [][]netip.Prefix{nil, {netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("127.0.0.1/32")}} {
 		s := serve(t, Config{View: reg.View, RatePerSource: 1, Trusted: trusted})
 		for i := range 20 {
-			got, _, err := (&mdns.Client{Timeout: 10 * time.Second}).Exchange(question("big.service.sc.internal.", mdns.TypeA), s.Addr())
+			got, err := testdns.Exchange(t.Context(), question("big.service.sc.internal.", mdns.TypeA), "udp", s.Addr())
 			if err != nil || got.Truncated || len(got.Answer) != 20 {
 				t.Fatalf("trusted %v, query %d: %v, %v", trusted, i, got, err)
 			}
@@ -32,19 +34,20 @@ func TestTrusted_OthersAreLimitedCountedAndLogged(t *testing.T) {
 		View: reg.View, RatePerSource: 1, Log: slog.New(slog.NewTextHandler(log, nil)),
 		Trusted: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
 	})
-	conn, err := mdns.Dial("udp", s.Addr())
+	conn, err := net.Dial("udp", s.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	wait.For(t, 10*time.Second, "20 limited queries", func() bool {
-		if err := conn.WriteMsg(question("big.service.sc.internal.", mdns.TypeA)); err != nil {
+		if _, err := conn.Write(pack(t, "big.service.sc.internal.", mdns.TypeA)); err != nil {
 			t.Fatal(err)
 		}
 		return s.metrics.limited.Load() >= 20
 	})
-	if got, err := conn.ReadMsg(); err != nil || !got.Truncated {
-		t.Errorf("the response is not truncated: %v, %v", got, err)
+	got := make([]byte, minUDP)
+	if n, err := conn.Read(got); err != nil || !decode(t, got[:n]).Truncated {
+		t.Errorf("the response is not truncated: %x, %v", got[:n], err)
 	}
 	if log.Count("source=127.0.0.1") != 1 || log.Count("dns.trusted") != 1 {
 		t.Errorf("want one log line with the source and the remedy, got %d", log.Count("\n"))
@@ -62,18 +65,18 @@ func TestTrusted_SizeOfConsulResponses(t *testing.T) {
 		s := serve(t, cfg)
 		s.SetCatalog(catalogFunc(func(*Lookup) Result { return instances(5000) }))
 		for _, kind := range []uint16{mdns.TypeA, mdns.TypeSRV} {
-			for _, size := range []int{512, 8192, 65535} {
-				m := question("web.service.consul.", kind).SetEdns0(uint16(size), false)
+			for _, size := range []int{513, 8192, 65535} {
+				m := question("web.service.consul.", kind)
+				m.UDPSize = uint16(size)
 				limit := min(size, maxDatagram)
 				if !trusted {
-					limit = 3 * m.Len()
+					limit = 3 * len(encode(t, m))
 				}
-				got, _, err := (&mdns.Client{Timeout: 10 * time.Second}).Exchange(m, s.Addr())
+				got, err := testdns.Exchange(t.Context(), m, "udp", s.Addr())
 				if err != nil {
 					t.Fatal(err)
 				}
-				got.Compress = true
-				if n := got.Len(); n > limit || n < limit-64 || len(got.Answer) == 0 || got.Truncated != (kind == mdns.TypeSRV) {
+				if n := len(got.Data); n > limit || n < limit-64 || len(got.Answer) == 0 || got.Truncated != (kind == mdns.TypeSRV) {
 					t.Errorf("trusted %v, type %d, size %d: %d bytes, %d answers, TC %v", trusted, kind, size, n, len(got.Answer), got.Truncated)
 				}
 			}

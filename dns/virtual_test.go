@@ -3,7 +3,7 @@ package dns
 import (
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/access"
@@ -24,7 +24,7 @@ func TestVirtual_Answers(t *testing.T) {
 			m := ask(t, r, question(name+".sc.internal.", kind), viaUDP)
 			got := mdns.RcodeToString[m.Rcode]
 			if len(m.Answer) == 1 {
-				got = mdns.Field(m.Answer[0], 1)
+				got = addresses(m)
 			}
 			if got != want || len(m.Answer)+len(m.Ns) != 1 {
 				t.Errorf("%s: want %s, got %v", name, want, m)
@@ -50,9 +50,9 @@ func TestVirtual_Answers(t *testing.T) {
 		"service.virtual": "NOERROR", "ns.virtual": "NOERROR", "_tcp.virtual": "NOERROR", "tenant.virtual": "NOERROR",
 	})
 
-	work, m := newScratch(), &mdns.Msg{}
+	work := newScratch()
 	work.client.Principal = &access.Principal{Role: access.RoleAnonymous}
-	if err := m.Unpack(r.answer(work, pack(t, "web.virtual.sc.internal.", mdns.TypeA), viaHTTP)); err != nil || m.Rcode != mdns.RcodeNameError {
-		t.Errorf("a client without permission got %v, %v", m, err)
+	if m := decode(t, r.answer(work, pack(t, "web.virtual.sc.internal.", mdns.TypeA), viaHTTP)); m.Rcode != mdns.RcodeNameError {
+		t.Errorf("a client without permission got %v", m)
 	}
 }

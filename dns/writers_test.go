@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	mdns "codeberg.org/miekg/dns"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
-	mdns "github.com/miekg/dns"
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
@@ -118,7 +118,7 @@ func srvShares(m *mdns.Msg) []share {
 	hosts := map[string]string{}
 	for _, rr := range m.Extra {
 		if a, ok := rr.(*mdns.A); ok {
-			hosts[a.Hdr.Name] = a.A.String()
+			hosts[a.Hdr.Name] = a.Addr.String()
 		}
 	}
 	totals := map[uint32]float64{}
@@ -176,22 +176,14 @@ func requireDNS(t *rapid.T, v *registry.View, reach *plan.Reach, p plan.Plan, wa
 	r.zones = []zone{z}
 	ask := func(kind uint16) *mdns.Msg {
 		q := question("web.service.sc.internal.", kind)
-		q.SetEdns0(1232, false)
-		packet, err := q.Pack()
-		if err != nil {
-			t.Fatal(err)
-		}
-		var m mdns.Msg
-		if err := m.Unpack(r.answer(newScratch(), packet, viaTCP)); err != nil {
-			t.Fatal(err)
-		}
-		return &m
+		q.UDPSize = 1232
+		return decode(t2b(t), r.answer(newScratch(), encode(t2b(t), q), viaTCP))
 	}
 	m := ask(mdns.TypeSRV)
 	if got := srvShares(m); !equalShares(got, want) {
 		t.Fatalf("DNS: %v, the plan %v", got, want)
 	}
-	if marked := stale(m) == int(mdns.ExtendedErrorCodeStaleAnswer); marked != p.LastKnown() {
+	if marked := stale(m) == int(mdns.ExtendedErrorStaleAnswer); marked != p.LastKnown() {
 		t.Fatalf("marked as stale: %v, last known: %v", marked, p.LastKnown())
 	}
 	moving := p.LastKnown()
@@ -199,7 +191,7 @@ func requireDNS(t *rapid.T, v *registry.View, reach *plan.Reach, p plan.Plan, wa
 		moving = moving || at.Serving > 0 && at.Reach.State != plan.StateUp
 	}
 	for _, rr := range m.Answer {
-		if ttl := rr.Header().Ttl; ttl != map[bool]uint32{true: shortTTL, false: 30}[moving] {
+		if ttl := rr.Header().TTL; ttl != map[bool]uint32{true: shortTTL, false: 30}[moving] {
 			t.Fatalf("TTL %d of a plan that may soon change: %v", ttl, moving)
 		}
 	}

@@ -2,23 +2,28 @@ package consul
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnstest"
 
 	"supercluster/agent"
 	"supercluster/agent/consul/resolver"
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/agents"
 	"supercluster/api/consul/endpoint"
+	"supercluster/test/testutil/testdns"
 )
 
 func TestExposure_WarnsUnlessTokensAreRequired(t *testing.T) {
@@ -86,51 +91,51 @@ func TestExposure_OtherHostsCannotRegisterDuringAnOutage(t *testing.T) {
 
 // datagramFrom is a UDP socket on loopback that reports another address for its client. Replies still go to the real one.
 type datagramFrom struct {
-	net.PacketConn
-	shown  net.Addr
-	actual chan net.Addr
+	*net.UDPConn
+	shown  netip.AddrPort
+	actual chan netip.AddrPort
 }
 
-func (d datagramFrom) ReadFrom(p []byte) (int, net.Addr, error) {
-	n, from, err := d.PacketConn.ReadFrom(p)
+func (d datagramFrom) ReadMsgUDPAddrPort(p, _ []byte) (int, int, int, netip.AddrPort, error) {
+	n, from, err := d.ReadFromUDPAddrPort(p)
 	if err == nil {
 		d.actual <- from
 	}
-	return n, d.shown, err
+	return n, 0, 0, d.shown, err
 }
 
-func (d datagramFrom) WriteTo(p []byte, _ net.Addr) (int, error) {
-	return d.PacketConn.WriteTo(p, <-d.actual)
+func (d datagramFrom) WriteMsgUDPAddrPort(p, _ []byte, _ netip.AddrPort) (int, int, error) {
+	return d.UDPConn.WriteMsgUDPAddrPort(p, nil, <-d.actual)
 }
 
 func TestExposure_PublicDNSClients(t *testing.T) {
-	large := new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA)
+	large := dns.NewMsg("web.service.consul.", dns.TypeA)
+	large.Response = true
 	for i := range 200 {
-		large.Answer = append(large.Answer, &dns.A{Hdr: dns.RR_Header{Name: "web.service.consul.", Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.IPv4(10, 0, 0, byte(i))})
+		large.Answer = append(large.Answer, dnstest.New(fmt.Sprint("web.service.consul. A 10.0.0.", i)))
 	}
-	packed, _ := large.Pack() // the queries fail without it
-	a := testAgent(t, replies(http.StatusOK, string(packed)))
+	_ = large.Pack() // the queries fail without it
+	a := testAgent(t, replies(http.StatusOK, string(large.Data)))
 	for client, public := range map[string]bool{"10.0.0.1": false, "192.0.2.1": true} {
 		socket, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
-		done := make(chan error)
 		r := resolver.New(resolver.Config{
 			Servers: a.servers, Cache: a.cache, Domains: []string{"consul."}, Count: func(string) {},
 			Request: func() upstream.Request { return a.request(upstream.Credential{}) },
 		})
-		go func() {
-			done <- r.Serve(ctx, datagramFrom{socket, &net.UDPAddr{IP: net.ParseIP(client), Port: 1}, make(chan net.Addr, 1)}, nil)
-		}()
-		reply, err := dns.Exchange(new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA).SetEdns0(8192, false), socket.LocalAddr().String())
+		var serving sync.WaitGroup
+		shown := netip.AddrPortFrom(netip.MustParseAddr(client), 1)
+		serving.Go(func() { r.ServeUDP(ctx, datagramFrom{socket.(*net.UDPConn), shown, make(chan netip.AddrPort, 1)}) })
+		query := dns.NewMsg("web.service.consul.", dns.TypeA)
+		query.UDPSize = 8192
+		reply, err := testdns.Exchange(ctx, query, "udp", socket.LocalAddr().String())
 		if err != nil || len(reply.Answer) == 0 || (len(reply.Answer) < 200) != public {
 			t.Errorf("%s: got %v (error %v)", client, reply, err)
 		}
 		stop()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+		serving.Wait()
 	}
 }

@@ -109,8 +109,8 @@ func (a *Agent) serve(ctx context.Context, group *errgroup.Group, handler http.H
 		Count:          a.options.Metrics.countDNS, Log: a.options.Log,
 	})
 	for i, tcp := range l.dnsTCP {
-		group.Go(func() error { return r.Serve(ctx, l.dnsUDP[i], nil) })
-		group.Go(func() error { return r.Serve(ctx, nil, netutil.LimitListener(tcp, maxDNSConnections)) })
+		group.Go(func() error { r.ServeUDP(ctx, l.dnsUDP[i].(*net.UDPConn)); return nil })
+		group.Go(func() error { r.ServeTCP(ctx, netutil.LimitListener(tcp, maxDNSConnections)); return nil })
 	}
 }
 

@@ -5,13 +5,16 @@ package consul_test
 import (
 	"fmt"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnsutil"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testdns"
 )
 
 // digest prints the code, the answers and the additional records of a response, without the class and a TTL of 0.
@@ -36,12 +39,13 @@ func dnsQuestion(t testing.TB, question string) *mdns.Msg {
 	t.Helper()
 	name, kind, _ := strings.Cut(question, " ")
 	if strings.HasPrefix(kind, "PTR") {
-		var err error
-		if name, err = mdns.ReverseAddr(name); err != nil {
-			t.Fatal(err)
-		}
+		name = dnsutil.ReverseAddr(netip.MustParseAddr(name))
 	}
-	return new(mdns.Msg).SetQuestion(mdns.Fqdn(name), mdns.StringToType[kind])
+	m := mdns.NewMsg(name, mdns.StringToType[kind])
+	if err := m.Pack(); err != nil {
+		t.Fatal(err)
+	}
+	return m
 }
 
 // withDNSHeader returns a client that sends one more header.
@@ -57,11 +61,10 @@ func (c *client) withDNSHeader(name, value string) *client {
 // dig passes a question such as "web.service.consul A" on as an agent does.
 func (c *client) dig(question string) *mdns.Msg {
 	c.t.Helper()
-	packet, err := dnsQuestion(c.t, question).Pack()
-	c.must(err)
+	packet := dnsQuestion(c.t, question).Data
 	res := c.withDNSHeader("Content-Type", "application/dns-message").do(http.MethodPost, "/v1/internal/dns", packet).want(http.StatusOK, "")
-	m := new(mdns.Msg)
-	c.must(m.Unpack([]byte(res.body)))
+	m := &mdns.Msg{Data: []byte(res.body)}
+	c.must(m.Unpack())
 	return m
 }
 
@@ -70,7 +73,7 @@ func (c *client) wantDNS(answers map[string]string) {
 	c.t.Helper()
 	for question, want := range answers {
 		m := c.dig(question)
-		if got, want := digest(m), strings.ReplaceAll(want, "@", m.Question[0].Name); got != want {
+		if got, want := digest(m), strings.ReplaceAll(want, "@", m.Question[0].Header().Name); got != want {
 			c.t.Errorf("%s:\n got %s\nwant %s", question, got, want)
 		}
 	}
@@ -140,7 +143,7 @@ func TestDNS_Names(t *testing.T) {
 	if m := c.dig("none.service.consul A"); len(m.Ns) != 1 || m.Ns[0].Header().Name != "consul." || !m.Authoritative {
 		t.Errorf("a negative response lacks the SOA record: %v", m)
 	}
-	if m := c.dig("consul SOA"); len(m.Answer) != 1 || m.Answer[0].Header().Rrtype != mdns.TypeSOA || len(m.Ns) != 1 {
+	if m := c.dig("consul SOA"); len(m.Answer) != 1 || mdns.RRToType(m.Answer[0]) != mdns.TypeSOA || len(m.Ns) != 1 {
 		t.Errorf("SOA: %v", m)
 	}
 }
@@ -154,7 +157,7 @@ func TestDNS_FollowsChanges(t *testing.T) {
 		t.Helper()
 		name, kind, _ := strings.Cut(question, " ")
 		for range 2 {
-			m, _, err := (&mdns.Client{Timeout: patience}).ExchangeContext(t.Context(), dnsQuestion(t, name+place+" "+kind), c.dns.Addr())
+			m, err := testdns.Exchange(t.Context(), dnsQuestion(t, name+place+" "+kind), "udp", c.dns.Addr())
 			c.must(err)
 			if got := strings.ReplaceAll(digest(m), place, ""); got != want {
 				t.Fatalf("%s:\n got %s\nwant %s", question, got, want)

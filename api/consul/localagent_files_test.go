@@ -4,15 +4,15 @@ package consul_test
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testdns"
 	"supercluster/test/testutil/wait"
 )
 
@@ -167,22 +167,13 @@ func TestAgentFiles_AddressTemplates(t *testing.T) {
 func TestAgentFiles_RecursorWithAHostName(t *testing.T) {
 	t.Parallel()
 	a := newLocalAgent(t, newClient(t)).withDNS()
-	conn, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:0")
-	a.server.must(err)
-	t.Cleanup(func() { _ = conn.Close() })
-	go func() {
-		_ = dns.ActivateAndServe(nil, conn, dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
-			reply := new(dns.Msg).SetReply(query)
-			reply.Answer = []dns.RR{&dns.TXT{Hdr: dns.RR_Header{Name: "a.test.", Rrtype: dns.TypeTXT, Class: dns.ClassINET}, Txt: []string{"found"}}}
-			_ = w.WriteMsg(reply)
-		}))
-	}()
+	recursor := testdns.Serve(t, "TXT", func() []string { return []string{"found"} })
 	use := func(address string) *localAgent {
 		return a.file("a.hcl", fmt.Sprintf("recursors = [%q]", strings.Replace(address, "127.0.0.1", "localhost", 1)))
 	}
 	use(a.settings.DNS).rejects("the address of this agent")
 	use("localhost:port").rejects("host name of another DNS server")
-	use(conn.LocalAddr().String()).started()
+	use(recursor).started()
 	wait.For(t, patience, "the recursor answers", func() bool { return len(a.resolve("udp", "a.test.", dns.TypeTXT).Answer) == 1 })
 }
 

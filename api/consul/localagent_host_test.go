@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
 
 	"supercluster/api/server"
 	"supercluster/test/testutil/procs"

@@ -18,13 +18,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"supercluster/agent"
 	agentconsul "supercluster/agent/consul"
 	"supercluster/agent/consul/upstream"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testdns"
 	"supercluster/test/testutil/wait"
 )
 
@@ -153,7 +154,7 @@ func (a *localAgent) compared() {
 
 func (a *localAgent) resolve(network, name string, kind uint16) *dns.Msg {
 	a.t.Helper()
-	reply, _, err := (&dns.Client{Net: network, Timeout: patience}).Exchange(new(dns.Msg).SetQuestion(name, kind), a.dns)
+	reply, err := testdns.Exchange(a.t.Context(), dns.NewMsg(name, kind), network, a.dns)
 	a.must(err)
 	return reply
 }

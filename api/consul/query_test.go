@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/protobuf/proto"
 
@@ -303,19 +303,15 @@ func TestQuery_FailoverToReplicas(t *testing.T) {
 		"none.query.dc2.consul A":    "NOERROR | none.query.dc2.consul. A 10.2.0.1 |",
 		"targets.query.dc2.consul A": "NOERROR | targets.query.dc2.consul. A 10.3.0.1 |",
 	} {
-		packet, err := dnsQuestion(t, question).Pack()
-		c.must(err)
-		m := new(mdns.Msg)
-		if c.must(m.Unpack(server.Exchange(packet, dns.Client{Namespace: home}))); digest(m) != want {
+		m := &mdns.Msg{Data: server.Exchange(dnsQuestion(t, question).Data, dns.Client{Namespace: home})}
+		if c.must(m.Unpack()); digest(m) != want {
 			t.Errorf("%s:\n got %s\nwant %s", question, digest(m), want)
 		}
 	}
 	reach = &plan.Reach{Regions: []plan.RegionReach{{ID: [16]byte{2}, State: plan.StateAway, Staleness: 1, Lost: true}}}
 	for _, question := range []string{"db.service.dc2.consul A", "none.query.dc2.consul A"} {
-		packet, err := dnsQuestion(t, question).Pack()
-		c.must(err)
-		m := new(mdns.Msg)
-		c.must(m.Unpack(server.Exchange(packet, dns.Client{Namespace: home})))
+		m := &mdns.Msg{Data: server.Exchange(dnsQuestion(t, question).Data, dns.Client{Namespace: home})}
+		c.must(m.Unpack())
 		if m.Rcode != mdns.RcodeServerFailure {
 			t.Errorf("%s while dc2 is lost: got %s", question, digest(m))
 		}

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
 
 	"supercluster/bench/internal/httpconn"
 )
@@ -91,20 +91,20 @@ func resolve(domain string) catalogJob {
 		}
 		query, response := make([]byte, 512), make([]byte, 2048)
 		return func(service int) error {
-			question := dns.Msg{Question: []dns.Question{{Name: serviceName(service) + ".service." + domain, Qtype: dns.TypeA, Qclass: dns.ClassINET}}}
-			question.SetEdns0(uint16(len(response)), false) // without EDNS, Consul returns at most 8 records
-			packed, err := question.PackBuffer(query)
-			if err != nil {
+			name := serviceName(service) + ".service." + domain
+			question := dns.Msg{Question: []dns.RR{&dns.A{Hdr: dns.Header{Name: name, Class: dns.ClassINET}}}, Data: query}
+			question.UDPSize = uint16(len(response)) // without EDNS, Consul returns at most 8 records
+			if err := question.Pack(); err != nil {
 				return err
 			}
-			_, err = conn.Write(packed)
+			_, err := conn.Write(question.Data)
 			if err = errors.Join(err, conn.SetReadDeadline(time.Now().Add(5*time.Second))); err != nil {
 				return err
 			}
 			const answerCount = 6 // its offset in the header
 			n, err := conn.Read(response)
 			if err == nil && (n < answerCount+2 || binary.BigEndian.Uint16(response[answerCount:]) != instancesPerService) {
-				err = fmt.Errorf("the response for %s does not have %d records", question.Question[0].Name, instancesPerService)
+				err = fmt.Errorf("the response for %s does not have %d records", name, instancesPerService)
 			}
 			return err
 		}, func() { _ = conn.Close() }, nil

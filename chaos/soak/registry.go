@@ -12,7 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnstest"
+	"codeberg.org/miekg/dns/dnsutil"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/load"
@@ -91,7 +93,8 @@ func instanceDocument(service, id, address, more string) string {
 }
 
 func resolve(ctx context.Context, server, name string) error {
-	answer, _, err := (&dns.Client{Timeout: time.Second}).ExchangeContext(ctx, new(dns.Msg).SetQuestion(name, dns.TypeA), server)
+	client := dns.Client{Transport: &dns.Transport{Dialer: new(net.Dialer), ReadTimeout: time.Second}}
+	answer, _, err := client.Exchange(ctx, dns.NewMsg(name, dns.TypeA), "udp", server)
 	if err == nil && len(answer.Answer) == 0 {
 		return fmt.Errorf("%s has no address: %s", name, dns.RcodeToString[answer.Rcode])
 	}
@@ -135,23 +138,22 @@ func (r *run) addDiscovery(ctx context.Context, region *region) error {
 	if err != nil {
 		return err
 	}
-	socket, err := new(net.ListenConfig).ListenPacket(ctx, "udp", addresses[0])
+	var last atomic.Uint32
+	last.Store(10)
+	handler := func(_ context.Context, w dns.ResponseWriter, query *dns.Msg) {
+		reply := dnsutil.SetReply(new(dns.Msg), query)
+		for _, host := range []uint32{1, 2, 3, 4, last.Load()} {
+			if name, kind := dnsutil.Question(query); kind == dns.TypeA {
+				reply.Answer = append(reply.Answer, dnstest.New(fmt.Sprintf("%s 0 A 127.0.0.%d", name, host)))
+			}
+		}
+		_, _ = reply.WriteTo(w) // the provider asks again
+	}
+	stop, _, err := dnstest.UDPServer(addresses[0], func(s *dns.Server) { s.Handler = dns.HandlerFunc(handler) })
 	if err != nil {
 		return err
 	}
-	var last atomic.Uint32
-	last.Store(10)
-	server := &dns.Server{PacketConn: socket, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
-		reply := new(dns.Msg).SetReply(query)
-		for _, host := range []uint32{1, 2, 3, 4, last.Load()} {
-			if q := query.Question[0]; q.Qtype == dns.TypeA {
-				reply.Answer = append(reply.Answer, &dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: q.Qclass}, A: net.IPv4(127, 0, 0, byte(host))})
-			}
-		}
-		_ = w.WriteMsg(reply) // the provider asks again
-	})}
-	go func() { _ = server.ActivateAndServe() }() // it ends with the socket
-	r.onClose(func() { _ = socket.Close() })
+	r.onClose(stop)
 	service := "legacy-" + region.Name
 	r.add("discovery", region.Name, 3*time.Second, func(ctx context.Context, _ int) error {
 		last.Store(10 + (last.Load()+1)%200)

@@ -2,11 +2,14 @@ package acme
 
 import (
 	"context"
+	"encoding/base64"
+	"net"
 	"slices"
-	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnsutil"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 )
 
@@ -22,13 +25,12 @@ func (a *attempt) sendUpdate(ctx context.Context, change txtChange) error {
 	if err != nil {
 		return err
 	}
-	update := new(dns.Msg).SetUpdate(zone)
-	records := []dns.RR{&dns.TXT{Hdr: dns.RR_Header{Name: change.FQDN, Rrtype: dns.TypeTXT, Class: dns.ClassINET, Ttl: recordTTL}, Txt: []string{change.Value}}}
+	record := &dns.TXT{Hdr: dns.Header{Name: change.FQDN, Class: dns.ClassNONE}, Txt: []string{change.Value}} // removes the value
 	if change.Action == actionPresent {
-		update.Insert(records)
-	} else {
-		update.Remove(records)
+		record.Hdr.Class, record.Hdr.TTL = dns.ClassINET, recordTTL
 	}
+	update := dns.NewMsg(zone, dns.TypeSOA)
+	update.Opcode, update.RecursionDesired, update.Ns = dns.OpcodeUpdate, false, []dns.RR{record}
 	resp, err := a.exchange(ctx, update)
 	if err == nil && resp.Rcode != dns.RcodeSuccess {
 		return fault.New(fault.Denied, "the DNS server rejected the update of %s in zone %s with %s", change.FQDN, zone, dns.RcodeToString[resp.Rcode]).
@@ -39,19 +41,19 @@ func (a *attempt) sendUpdate(ctx context.Context, change txtChange) error {
 
 func (a *attempt) zoneOf(ctx context.Context, name string) (string, error) {
 	if zone := a.settings().GetDns().GetRfc2136().GetZone(); zone != "" {
-		return dns.Fqdn(zone), nil
+		return dnsutil.Fqdn(zone), nil
 	}
 	// The parents are tried too, because a wildcard CNAME hides the zone of the name itself.
-	for _, start := range dns.Split(name) {
-		resp, err := a.exchange(ctx, new(dns.Msg).SetQuestion(name[start:], dns.TypeSOA))
+	for start, end := 0, false; !end; start, end = dnsutil.Next(name, start) {
+		resp, err := a.exchange(ctx, dns.NewMsg(name[start:], dns.TypeSOA))
 		if err != nil {
 			return "", err
 		}
-		if len(resp.Answer) > 0 && resp.Answer[0].Header().Rrtype == dns.TypeCNAME {
+		if len(resp.Answer) > 0 && dns.RRToType(resp.Answer[0]) == dns.TypeCNAME {
 			continue
 		}
 		for _, rr := range slices.Concat(resp.Answer, resp.Ns) {
-			if h := rr.Header(); h.Rrtype == dns.TypeSOA && dns.IsSubDomain(h.Name, name) {
+			if h := rr.Header(); dns.RRToType(rr) == dns.TypeSOA && dnsutil.IsBelow(h.Name, name) {
 				return h.Name, nil
 			}
 		}
@@ -69,10 +71,7 @@ func (a *attempt) exchange(ctx context.Context, m *dns.Msg) (*dns.Msg, error) {
 	hangUp := func() { _ = conn.Close() }
 	defer hangUp()
 	defer context.AfterFunc(ctx, hangUp)()
-	key := dns.Fqdn(settings.GetKeyName())
-	m.SetTsig(key, dns.Fqdn(settings.GetAlgorithm()), tsigFudge, time.Now().Unix())
-	client := dns.Client{Net: "tcp", Timeout: requestTimeout, TsigSecret: map[string]string{key: a.Secrets.GetDns()}}
-	resp, _, err := client.ExchangeWithConnContext(ctx, m, &dns.Conn{Conn: conn})
+	resp, err := exchangeSigned(ctx, conn, m, settings, a.Secrets.GetDns())
 	switch {
 	case resp != nil && resp.Rcode == dns.RcodeNotAuth:
 		return nil, fault.New(fault.Denied, "the DNS server responded with NOTAUTH").WithHint("check key_name, algorithm, secret and zone, and the clocks of both servers")
@@ -80,4 +79,22 @@ func (a *attempt) exchange(ctx context.Context, m *dns.Msg) (*dns.Msg, error) {
 		return nil, unreachable(ctx, "the DNS server", err)
 	}
 	return resp, nil
+}
+
+// exchangeSigned signs a message with TSIG, and verifies the signature of the response if it has one.
+func exchangeSigned(ctx context.Context, conn net.Conn, m *dns.Msg, settings *pb.ACMEDynamicUpdate, secret string) (*dns.Msg, error) {
+	key, err := base64.StdEncoding.DecodeString(secret)
+	if err != nil {
+		return nil, err
+	}
+	signer, state := dns.HmacTSIG{Secret: key}, new(dns.TSIGOption)
+	m.Pseudo = []dns.RR{dns.NewTSIG(dnsutil.Fqdn(settings.GetKeyName()), dnsutil.Fqdn(settings.GetAlgorithm()), tsigFudge)}
+	if err := dns.TSIGSign(m, signer, state); err != nil {
+		return nil, err
+	}
+	resp, _, err := (&dns.Client{Transport: &dns.Transport{ReadTimeout: requestTimeout}}).ExchangeWithConn(ctx, m, conn)
+	if err != nil || dnsutil.IsTSIG(resp) == nil {
+		return resp, err
+	}
+	return resp, dns.TSIGVerify(resp, signer, state)
 }

@@ -1,6 +1,6 @@
 package differential
 
-import "github.com/miekg/dns"
+import "codeberg.org/miekg/dns"
 
 func (g *generator) read() request {
 	return get(pick(g, g.catalogRead, g.catalogRead, g.healthRead, g.healthRead, g.agentRead, g.keyRead, g.keyRead, g.otherRead)())

@@ -11,7 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
+
+	"supercluster/test/testutil/testdns"
 )
 
 // request refers to generated IDs by their placeholders.
@@ -126,7 +128,7 @@ func (s *side) writeAt(index uint64) string {
 
 // resolve uses TCP, over which Consul returns all records.
 func (s *side) resolve(name string, kind uint16) *dns.Msg {
-	m, _, err := (&dns.Client{Net: "tcp", Timeout: patience}).ExchangeContext(s.t.Context(), new(dns.Msg).SetQuestion(name, kind), s.dns)
+	m, err := testdns.Exchange(s.t.Context(), dns.NewMsg(name, kind), "tcp", s.dns)
 	must(s.t, err)
 	return m
 }

@@ -12,17 +12,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/miekg/dns"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testdns"
 )
 
 // serversName is the one name of all servers.
@@ -158,23 +157,5 @@ func operator(t *testing.T, dir string) credentials.TransportCredentials {
 // nameServer answers every question for addresses with 127.0.0.1 and 127.0.0.2.
 func nameServer(t *testing.T) string {
 	t.Helper()
-	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := &dns.Server{PacketConn: conn, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
-		answer := new(dns.Msg).SetReply(q)
-		if q.Question[0].Qtype == dns.TypeA {
-			for last := range 2 {
-				answer.Answer = append(answer.Answer, &dns.A{
-					Hdr: dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET, Ttl: 1}, A: net.ParseIP("127.0.0." + strconv.Itoa(last+1)),
-				})
-			}
-		}
-		_ = w.WriteMsg(answer)
-	})}
-	done := make(chan struct{})
-	go func() { defer close(done); _ = server.ActivateAndServe() }()
-	t.Cleanup(func() { conn.Close(); <-done })
-	return conn.LocalAddr().String()
+	return testdns.Serve(t, "A", func() []string { return []string{"127.0.0.1", "127.0.0.2"} })
 }

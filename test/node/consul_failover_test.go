@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	mdns "github.com/miekg/dns"
+	mdns "codeberg.org/miekg/dns"
 
 	"supercluster/node/devmode"
 )
@@ -21,7 +21,7 @@ func TestRegions_PreparedQueryFailover(t *testing.T) {
 	resolves := func(name string, region int) {
 		t.Helper()
 		awaitText(t, fmt.Sprint("127.0.9.", region), func() string {
-			return fmt.Sprint(mdns.ExchangeContext(ctx, new(mdns.Msg).SetQuestion(name, mdns.TypeA), dc1.Config.Listen.DNS))
+			return fmt.Sprint(mdns.Exchange(ctx, mdns.NewMsg(name, mdns.TypeA), "udp", dc1.Config.Listen.DNS))
 		})
 	}
 	selects := func(query string, region int) {

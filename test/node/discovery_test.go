@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,33 +9,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/miekg/dns"
-
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testdns"
 	"supercluster/test/testutil/wait"
 )
 
 // serveRecords answers each question for A records with some addresses, and returns its own address.
 func serveRecords(d *drill, count *atomic.Int32) string {
-	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-	d.check(err)
-	started := make(chan struct{})
-	server := &dns.Server{PacketConn: conn, NotifyStartedFunc: func() { close(started) }, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, req *dns.Msg) {
-		m, q := new(dns.Msg).SetReply(req), req.Question[0]
-		m.Authoritative = true
+	return testdns.Serve(d, "A", func() (addresses []string) {
 		for i := range count.Load() {
-			if q.Qtype == dns.TypeA {
-				m.Answer = append(m.Answer, &dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.IPv4(10, 0, 0, byte(1+i))})
-			}
+			addresses = append(addresses, fmt.Sprint("10.0.0.", 1+i))
 		}
-		_ = w.WriteMsg(m) // the client may have been killed
-	})}
-	go func() { _ = server.ActivateAndServe() }()
-	<-started
-	d.Cleanup(func() { d.check(server.Shutdown()) })
-	return conn.LocalAddr().String()
+		return addresses
+	})
 }
 
 // A hold survives the death of the leader, and the commands work through any node.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	miekg "github.com/miekg/dns"
+	miekg "codeberg.org/miekg/dns"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -106,12 +106,12 @@ func (r meshRegion) viaGRPC() regionCaller {
 // viaDNS returns the regions of all addresses in a response.
 func (r meshRegion) viaDNS(name string) regionCaller {
 	return func() (regions string) {
-		answer, err := miekg.Exchange(new(miekg.Msg).SetQuestion(name, miekg.TypeA), r.Config.Listen.DNS)
+		answer, err := miekg.Exchange(context.Background(), miekg.NewMsg(name, miekg.TypeA), "udp", r.Config.Listen.DNS)
 		if err != nil {
 			return err.Error()
 		}
 		for _, record := range answer.Answer {
-			regions += fmt.Sprint("dc", record.(*miekg.A).A.To4()[3])
+			regions += fmt.Sprint("dc", record.(*miekg.A).Addr.As4()[3])
 		}
 		return regions
 	}

@@ -6,7 +6,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
 )
 
 const regionWideBinding = `kind: role
@@ -53,7 +53,7 @@ func (s *consulSession) awaitRecords(name, address string) {
 	host, port, _ := net.SplitHostPort(address)
 	for kind, want := range map[uint16]string{dns.TypeA: host, dns.TypeSRV: port} {
 		s.eventually(name, func(ctx context.Context) error {
-			res, err := dns.ExchangeContext(ctx, new(dns.Msg).SetQuestion(name, kind), s.region.dns[s.region.followerNode()])
+			res, err := dns.Exchange(ctx, dns.NewMsg(name, kind), "udp", s.region.dns[s.region.followerNode()])
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ func (s *consulSession) awaitRecords(name, address string) {
 			for _, record := range res.Answer {
 				switch record := record.(type) {
 				case *dns.A:
-					got = append(got, record.A.String())
+					got = append(got, record.Addr.String())
 				case *dns.SRV:
 					got = append(got, fmt.Sprint(record.Port))
 				}

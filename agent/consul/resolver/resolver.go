@@ -7,19 +7,20 @@
 package resolver
 
 import (
+	"bytes"
 	"context"
-	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnsutil"
 
 	"supercluster/agent/consul/cache"
 	"supercluster/agent/consul/upstream"
@@ -76,76 +77,78 @@ type Resolver struct {
 // New returns a Resolver.
 func New(cfg Config) *Resolver { return &Resolver{cfg: cfg} }
 
-// Serve answers queries on a UDP socket or a TCP listener until ctx ends, and closes it. The other
-// argument is nil.
-func (r *Resolver) Serve(ctx context.Context, udp net.PacketConn, tcp net.Listener) error {
-	started, done := make(chan struct{}), make(chan error, 1)
-	server := &dns.Server{
-		PacketConn: udp, Listener: tcp, UDPSize: maxUDP, NotifyStartedFunc: func() { close(started) },
-		Handler: dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
-			_ = w.WriteMsg(r.answerClient(ctx, query, w.RemoteAddr())) // the client retries
-		}),
+// respond returns the response to a packet, or nil if it gets none.
+func (r *Resolver) respond(ctx context.Context, packet []byte, client netip.Addr, overUDP bool) []byte {
+	q, rejection := parse(packet)
+	if q == nil {
+		return rejection
 	}
-	go func() { done <- server.ActivateAndServe() }()
-	select {
-	case err := <-done:
-		return err
-	case <-started:
+	if isPublic(client) {
+		if len(r.cfg.Recursors) > 0 && !r.inDomain(q.name) {
+			r.cfg.Count(Failed)
+			refusal := q.failure(dns.RcodeRefused).MsgHeader
+			refusal.ID, refusal.RecursionDesired = q.ID, q.RecursionDesired
+			return append(header(refusal, 1), q.question...)
+		}
+		q.UDPSize = min(q.UDPSize, maxPublicDatagram)
 	}
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return errors.Join(server.Shutdown(), <-done)
-	}
-}
-
-// Answer returns the response to a query, truncated to the size that the client accepts.
-func (r *Resolver) Answer(ctx context.Context, query *dns.Msg, overUDP bool) *dns.Msg {
-	reply, source := new(dns.Msg).SetRcode(query, dns.RcodeServerFailure), Failed
+	reply, source := q.failure(dns.RcodeServerFailure), Failed
 	defer r.inFlight.Add(-1)
-	switch edns := query.IsEdns0(); {
+	switch {
 	case r.inFlight.Add(1) > maxInFlight:
-	case len(query.Question) != 1 || query.Opcode != dns.OpcodeQuery:
+	case q.Opcode != dns.OpcodeQuery:
 		reply.Rcode = dns.RcodeNotImplemented
-	case edns != nil && edns.Version() != 0:
+	case q.Version != 0:
 		reply.Rcode = dns.RcodeBadVers
 	default:
-		if found, from := r.resolve(ctx, query); found != nil {
+		if found, from := r.resolve(ctx, q); found != nil {
 			reply, source = found, from
 		}
 	}
+	records, err := q.recordsOf(reply)
+	if err != nil {
+		reply, source = q.failure(dns.RcodeServerFailure), Failed
+	}
 	r.cfg.Count(source)
-	reply.Id, reply.Question, reply.RecursionDesired = query.Id, query.Question, query.RecursionDesired
-	reply.RecursionAvailable = len(r.cfg.Recursors) > 0
-	size, own := dns.MinMsgSize, reply.IsEdns0()
-	reply.Extra = slices.DeleteFunc(reply.Extra, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeOPT })
-	if edns := query.IsEdns0(); edns != nil {
-		size = min(int(edns.UDPSize()), maxDatagram)
-		opt := reply.SetEdns0(maxUDP, edns.Do()).IsEdns0()
-		if source == FromCache {
-			opt.Option = []dns.EDNS0{&dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeStaleAnswer}}
-		} else if own != nil {
-			opt.Option = own.Option
-		}
+	size := dns.MaxMsgSize
+	if overUDP {
+		size = min(max(int(q.UDPSize), dns.MinMsgSize), maxDatagram)
 	}
-	if !overUDP {
-		size = dns.MaxMsgSize
+	return r.encode(q, reply, records, source, size)
+}
+
+// encode returns a response with the records that fit into the size that the client accepts.
+func (r *Resolver) encode(q *query, reply *dns.Msg, records []entry, source string, size int) []byte {
+	var options, opt, body []byte
+	if last := len(records) - 1; last >= 0 && records[last].kind == dns.TypeOPT {
+		options, records = reply.Data[records[last].data:records[last].end], records[:last]
 	}
-	truncated, records := reply.Truncated, len(reply.Answer)+len(reply.Ns)
-	reply.Truncate(size)
-	partial := truncated || len(reply.Answer)+len(reply.Ns) < records // additional records are optional
-	reply.Truncated = partial && !r.partSuffices(reply)
-	reply.Compress = true
-	return reply
+	if source == FromCache {
+		options = staleAnswer
+	}
+	if q.UDPSize > 0 {
+		opt = optRecord(maxUDP, reply.Rcode, q.Security, options)
+	}
+	for len(records) > 0 && records[len(records)-1].end+len(opt) > size {
+		records = records[:len(records)-1]
+	}
+	if len(records) > 0 {
+		body = reply.Data[dns.MsgHeaderSize+len(q.question) : records[len(records)-1].end]
+	}
+	answers := min(len(records), len(reply.Answer))
+	authorities := min(len(records)-answers, len(reply.Ns))
+	partial := reply.Truncated || answers+authorities < len(reply.Answer)+len(reply.Ns) // additional records are optional
+	h := reply.MsgHeader
+	h.ID, h.RecursionDesired, h.RecursionAvailable = q.ID, q.RecursionDesired, len(r.cfg.Recursors) > 0
+	h.Truncated = partial && !r.partSuffices(q, records[:answers])
+	return slices.Concat(header(h, 1, answers, authorities, len(records)-answers-authorities+min(len(opt), 1)), q.question, body, opt)
 }
 
 // partSuffices reports whether a partial answer is sent without the TC flag. Some clients of Consul,
 // such as HAProxy, discard truncated addresses and do not use TCP.
-func (r *Resolver) partSuffices(reply *dns.Msg) bool {
-	q := reply.Question[0]
-	usable := slices.ContainsFunc(reply.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == q.Qtype || q.Qtype == dns.TypeANY })
-	if !usable || !r.inDomain(q.Name) {
+func (r *Resolver) partSuffices(q *query, answers []entry) bool {
+	usable := slices.ContainsFunc(answers, func(e entry) bool { return e.kind == q.kind || q.kind == dns.TypeANY })
+	if !usable || !r.inDomain(q.name) {
 		return false
 	}
 	if r.cfg.EnableTruncate != nil {
@@ -153,69 +156,67 @@ func (r *Resolver) partSuffices(reply *dns.Msg) bool {
 			return !*enabled
 		}
 	}
-	return q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA
+	return q.kind == dns.TypeA || q.kind == dns.TypeAAAA
 }
 
 // resolve returns nil if nobody has an answer.
-func (r *Resolver) resolve(ctx context.Context, query *dns.Msg) (reply *dns.Msg, source string) {
-	q := query.Question[0]
+func (r *Resolver) resolve(ctx context.Context, q *query) (reply *dns.Msg, source string) {
 	if len(r.cfg.Recursors) == 0 {
 		return r.ask(ctx, q)
 	}
-	if r.inDomain(q.Name) {
+	if r.inDomain(q.name) {
 		if reply, source = r.ask(ctx, q); reply != nil {
 			r.followAlias(ctx, q, reply)
 		}
 		return reply, source
 	}
-	if q.Qtype == dns.TypePTR {
+	if q.kind == dns.TypePTR {
 		if reply, source = r.ask(ctx, q); reply != nil && len(reply.Answer) > 0 {
 			return reply, source
 		}
 	}
-	return r.recurse(ctx, query), FromRecursor
+	return r.recurse(ctx, q.Msg), FromRecursor
 }
 
 func (r *Resolver) inDomain(name string) bool {
-	return slices.ContainsFunc(r.cfg.Domains, func(domain string) bool { return dns.IsSubDomain(dns.Fqdn(domain), name) })
+	return slices.ContainsFunc(r.cfg.Domains, func(domain string) bool { return dnsutil.IsBelow(dnsutil.Fqdn(domain), name) })
 }
 
 // ask returns the answer of a server, or else the last one.
-func (r *Resolver) ask(ctx context.Context, q dns.Question) (*dns.Msg, string) {
+func (r *Resolver) ask(ctx context.Context, q *query) (*dns.Msg, string) {
 	request := r.cfg.Request()
 	credential := r.cfg.Servers.Resolve(request.Credential)
 	if r.cfg.OnlyPassing != nil && r.cfg.OnlyPassing() {
 		request.Header.Set(wire.OnlyPassingHeader, "true")
 	}
-	key := cache.KeyOf("dns", request.Header.Get(wire.OnlyPassingHeader), credential.Token, strconv.FormatBool(credential.Own), strings.ToLower(q.String()))
+	question := bytes.Clone(q.question)
+	for i, c := range question[:len(question)-4] { // the name; the length of a label is never a letter
+		if c >= 'A' && c <= 'Z' {
+			question[i] += 'a' - 'A'
+		}
+	}
+	onlyPassing := request.Header.Get(wire.OnlyPassingHeader)
+	key := cache.KeyOf("dns", onlyPassing, credential.Token, strconv.FormatBool(credential.Own), string(question))
 	last, cached := r.cfg.Cache.Get(key)
 	if !cached || !r.cfg.Servers.Down() {
 		if reply := r.forward(ctx, request, q, key); reply != nil {
 			return reply, FromServer
 		}
 	}
-	reply := new(dns.Msg)
-	if !cached || reply.Unpack(last.Body) != nil {
+	reply := &dns.Msg{Data: last.Body}
+	if !cached || reply.Unpack() != nil {
 		return nil, Failed
 	}
-	if !slices.ContainsFunc(reply.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeCNAME }) {
+	if len(reply.Answer) > 1 && !slices.ContainsFunc(reply.Answer, func(rr dns.RR) bool { return dns.RRToType(rr) == dns.TypeCNAME }) {
 		rand.Shuffle(len(reply.Answer), func(i, j int) { reply.Answer[i], reply.Answer[j] = reply.Answer[j], reply.Answer[i] })
-	}
-	for _, rr := range reply.Answer {
-		if strings.EqualFold(rr.Header().Name, q.Name) {
-			rr.Header().Name = q.Name
-		}
+		reply.Data = nil
 	}
 	return reply, FromCache
 }
 
 // forward returns nil if no server can answer.
-func (r *Resolver) forward(ctx context.Context, request upstream.Request, q dns.Question, key cache.Key) *dns.Msg {
-	query := (&dns.Msg{Question: []dns.Question{q}}).SetEdns0(dns.MaxMsgSize, false)
-	var err error
-	if request.Body, err = query.Pack(); err != nil {
-		return nil
-	}
+func (r *Resolver) forward(ctx context.Context, request upstream.Request, q *query, key cache.Key) *dns.Msg {
+	request.Body = slices.Concat(header(dns.MsgHeader{}, 1, 0, 0, 1), q.question, optRecord(dns.MaxMsgSize, 0, false, nil))
 	request.Method, request.Path, request.Idempotent, request.Timeout = http.MethodPost, "/v1/internal/dns", true, timeout
 	request.Header.Set("Content-Type", "application/dns-message")
 	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
@@ -224,15 +225,15 @@ func (r *Resolver) forward(ctx context.Context, request upstream.Request, q dns.
 	if err != nil || res.Status >= http.StatusInternalServerError && res.Status != http.StatusNotImplemented || res.Status == http.StatusTooManyRequests {
 		return nil
 	}
-	reply := new(dns.Msg)
 	if err := res.Err(); err != nil {
 		if !r.rejected.Swap(true) {
 			r.cfg.Log.Warn("the servers reject DNS queries; they use the token of --dns-token-file or --default-token-file", "error", err)
 		}
 		r.cfg.Cache.Delete(key)
-		return reply.SetRcode(query, dns.RcodeRefused)
+		return &dns.Msg{Response: true, Rcode: dns.RcodeRefused}
 	}
-	if reply.Unpack(res.Body) != nil || reply.Rcode == dns.RcodeServerFailure {
+	reply := &dns.Msg{Data: res.Body}
+	if reply.Unpack() != nil || reply.Rcode == dns.RcodeServerFailure {
 		return nil
 	}
 	if request.Header.Get(wire.OnlyPassingHeader) != res.Header.Get(wire.OnlyPassingHeader) && !r.outdated.Swap(true) {
@@ -244,13 +245,13 @@ func (r *Resolver) forward(ctx context.Context, request upstream.Request, q dns.
 }
 
 // followAlias adds the addresses of a host name, because stub resolvers do not follow a CNAME.
-func (r *Resolver) followAlias(ctx context.Context, q dns.Question, reply *dns.Msg) {
-	if len(reply.Answer) == 0 || q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA {
+func (r *Resolver) followAlias(ctx context.Context, q *query, reply *dns.Msg) {
+	if len(reply.Answer) == 0 || q.kind != dns.TypeA && q.kind != dns.TypeAAAA {
 		return
 	}
 	if alias, ok := reply.Answer[len(reply.Answer)-1].(*dns.CNAME); ok && !r.inDomain(alias.Target) {
-		if found := r.recurse(ctx, new(dns.Msg).SetQuestion(alias.Target, q.Qtype)); found != nil {
-			reply.Answer = append(reply.Answer, found.Answer...)
+		if found := r.recurse(ctx, dns.NewMsg(alias.Target, q.kind)); found != nil {
+			reply.Answer, reply.Data = append(reply.Answer, found.Answer...), nil
 		}
 	}
 }
@@ -258,13 +259,21 @@ func (r *Resolver) followAlias(ctx context.Context, q dns.Question, reply *dns.M
 // recurse returns the first useful answer of a recursor, or nil.
 func (r *Resolver) recurse(ctx context.Context, query *dns.Msg) *dns.Msg {
 	for _, address := range r.cfg.Recursors {
-		reply, _, err := (&dns.Client{Timeout: timeout}).ExchangeContext(ctx, query, address)
-		if err == nil && reply.Truncated {
-			reply, _, err = (&dns.Client{Net: "tcp", Timeout: timeout}).ExchangeContext(ctx, query, address)
+		reply, err := exchange(ctx, query, "udp", address)
+		if reply != nil && (err != nil || reply.Truncated) { // a response that was cut may not parse
+			reply, err = exchange(ctx, query, "tcp", address)
 		}
 		if err == nil && (reply.Rcode == dns.RcodeSuccess || reply.Rcode == dns.RcodeNameError) {
 			return reply
 		}
 	}
 	return nil
+}
+
+func exchange(ctx context.Context, query *dns.Msg, network, address string) (*dns.Msg, error) {
+	sent := query.Copy()
+	sent.Data = bytes.Clone(query.Data) // the client reads the response into this buffer
+	client := dns.Client{Transport: &dns.Transport{Dialer: &net.Dialer{Timeout: timeout}, ReadTimeout: timeout}}
+	reply, _, err := client.Exchange(ctx, sent, network, address)
+	return reply, err
 }

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -135,7 +135,7 @@ func (s *site) instanceReaders(service string) []reader {
 		s.overHTTP("HTTP", "/api/v1/lookup/"+service, "endpoints.0.port"),
 		s.overHTTP("Consul", "/v1/catalog/service/"+service+"?dc=eu", "0.ServicePort"),
 		{"DNS", func(ctx context.Context) (string, error) {
-			got, err := dns.ExchangeContext(ctx, new(dns.Msg).SetQuestion(service+".service.sc.internal.", dns.TypeSRV), s.Listen[0]["dns"])
+			got, err := dns.Exchange(ctx, dns.NewMsg(service+".service.sc.internal.", dns.TypeSRV), "udp", s.Listen[0]["dns"])
 			if err != nil {
 				return "", err
 			}

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/lifecycle"

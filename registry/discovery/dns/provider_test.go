@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net"
@@ -10,7 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnstest"
+	"codeberg.org/miekg/dns/dnsutil"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/encoding/prototext"
 
@@ -26,12 +29,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type zone struct {
 	*testing.T
 	address string
-	servers []*dns.Server
+	stops   []func()
 
 	mu      sync.Mutex
 	records []dns.RR
 	// rcodes has the response codes of failing questions, by `TYPE name.` or `*`.
-	rcodes   map[string]int
+	rcodes   map[string]uint16
 	referral bool
 	// cuts makes the server cut UDP responses in the middle of a record, without setting the TC flag.
 	cuts bool
@@ -47,7 +50,7 @@ func (z *zone) check(err error) {
 }
 
 func newZone(t *testing.T, records ...string) *zone {
-	z := &zone{T: t, rcodes: map[string]int{}}
+	z := &zone{T: t, rcodes: map[string]uint16{}}
 	ports, err := procs.FreePorts(1)
 	z.check(err)
 	z.address = fmt.Sprint("127.0.0.1:", ports[0])
@@ -59,19 +62,17 @@ func newZone(t *testing.T, records ...string) *zone {
 
 func (z *zone) start() {
 	for _, network := range []string{"udp", "tcp"} {
-		started := make(chan error, 2)
-		s := &dns.Server{Addr: z.address, Net: network, Handler: z, NotifyStartedFunc: func() { started <- nil }}
-		go func() { started <- s.ListenAndServe() }()
-		z.check(<-started)
-		z.servers = append(z.servers, s)
+		stop, _, err := dnstest.Server(z.address, func(s *dns.Server) { s.Net, s.Handler = network, z })
+		z.check(err)
+		z.stops = append(z.stops, stop)
 	}
 }
 
 func (z *zone) stop() {
-	for _, s := range z.servers {
-		z.check(s.Shutdown())
+	for _, stop := range z.stops {
+		stop()
 	}
-	z.servers = nil
+	z.stops = nil
 }
 
 func (z *zone) change(fn func()) {
@@ -83,31 +84,32 @@ func (z *zone) change(fn func()) {
 func (z *zone) set(records ...string) {
 	var all []dns.RR
 	for _, text := range records {
-		rr, err := dns.NewRR(text)
+		rr, err := dns.New(text)
 		z.check(err)
 		all = append(all, rr)
 	}
 	z.change(func() { z.records = all })
 }
 
-func (z *zone) ServeDNS(w dns.ResponseWriter, req *dns.Msg) {
+func (z *zone) ServeDNS(_ context.Context, w dns.ResponseWriter, req *dns.Msg) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
-	q, m := req.Question[0], new(dns.Msg).SetRcode(req, dns.RcodeNameError)
-	m.Authoritative = true
+	name, kind := dnsutil.Question(req)
+	m := dnsutil.SetReply(new(dns.Msg), req)
+	m.Authoritative, m.Rcode = true, dns.RcodeNameError
 	for _, rr := range z.records {
-		if h := rr.Header(); strings.EqualFold(h.Name, q.Name) {
-			if m.Rcode = dns.RcodeSuccess; h.Rrtype == q.Qtype || h.Rrtype == dns.TypeCNAME {
+		if strings.EqualFold(rr.Header().Name, name) {
+			if m.Rcode = dns.RcodeSuccess; dns.RRToType(rr) == kind || dns.RRToType(rr) == dns.TypeCNAME {
 				m.Answer = append(m.Answer, rr)
 			}
 		}
 	}
 	if len(m.Answer) > 1 { // like most servers, rotate the records
-		at := int(req.Id) % len(m.Answer)
+		at := int(req.ID) % len(m.Answer)
 		m.Answer = slices.Concat(m.Answer[at:], m.Answer[:at])
 	}
-	if rcode := max(z.rcodes["*"], z.rcodes[dns.TypeToString[q.Qtype]+" "+q.Name]); rcode != 0 || z.referral {
-		m = new(dns.Msg).SetRcode(req, rcode)
+	if rcode := max(z.rcodes["*"], z.rcodes[dns.TypeToString[kind]+" "+name]); rcode != 0 || z.referral {
+		m.Authoritative, m.Rcode, m.Answer = false, rcode, nil
 	}
 	switch udp := w.LocalAddr().Network() == "udp"; {
 	case !udp && z.noTCP:
@@ -115,14 +117,12 @@ func (z *zone) ServeDNS(w dns.ResponseWriter, req *dns.Msg) {
 		return
 	case udp && z.trims:
 		m.Answer = m.Answer[:min(len(m.Answer), 40)]
-	case udp:
-		if packed, _ := m.Pack(); z.cuts && len(packed) > dns.MinMsgSize {
-			_, _ = w.Write(packed[:dns.MinMsgSize-1])
-			return
-		}
-		m.Truncate(dns.MinMsgSize)
+	case udp && z.cuts && m.Pack() == nil:
+		m.Data = m.Data[:min(len(m.Data), dns.MinMsgSize-1)]
+	case udp && m.Len() > dns.MinMsgSize:
+		dnsutil.Truncate(m)
 	}
-	_ = w.WriteMsg(m) // the client may have stopped
+	_, _ = m.WriteTo(w) // the client may have stopped
 }
 
 // follower runs a provider as the runner does, and records what it reports.
@@ -268,7 +268,7 @@ func TestOutages(t *testing.T) {
 	f := follow(t, `names {name: "web.test" port: 80}`, z.address)
 	const web = "web 10.0.0.1:80 p0 w0"
 	f.want(web)
-	for _, rcode := range []int{dns.RcodeServerFailure, dns.RcodeRefused} {
+	for _, rcode := range []uint16{dns.RcodeServerFailure, dns.RcodeRefused} {
 		z.change(func() { z.rcodes["*"] = rcode })
 		f.wantOutage(dns.RcodeToString[rcode], web)
 	}

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnsutil"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/discovery"
@@ -18,7 +19,7 @@ import (
 // resolve returns the endpoints of a question, sorted by ID.
 func (r *resolver) resolve(ctx context.Context, q question) result {
 	res := result{question: q}
-	found, err := r.lookup(ctx, dns.Fqdn(q.name), q.kind)
+	found, err := r.lookup(ctx, dnsutil.Fqdn(q.name), q.kind)
 	if res.ttl = found.ttl; err == nil && q.kind == dns.TypeSRV {
 		err = r.addTargets(ctx, &res, found)
 	}
@@ -46,9 +47,9 @@ func addresses(records []dns.RR) (all []netip.Addr) {
 		var addr netip.Addr
 		switch rr := rr.(type) {
 		case *dns.A:
-			addr, _ = netip.AddrFromSlice(rr.A)
+			addr = rr.Addr
 		case *dns.AAAA:
-			addr, _ = netip.AddrFromSlice(rr.AAAA)
+			addr = rr.Addr
 		}
 		if addr.IsValid() {
 			all = append(all, addr.Unmap())
@@ -71,7 +72,7 @@ func (r *resolver) addTargets(ctx context.Context, res *result, found answer) er
 	var skipped []string
 	targets := map[string][]netip.Addr{}
 	for _, srv := range services {
-		target := dns.CanonicalName(srv.Target)
+		target := dnsutil.Canonical(srv.Target)
 		addrs, resolved := targets[target]
 		if !resolved {
 			var err error
@@ -109,7 +110,7 @@ func (r *resolver) target(ctx context.Context, res *result, name string, extra m
 		}
 	}
 	for _, rr := range records {
-		res.ttl = min(res.ttl, time.Duration(rr.Header().Ttl)*time.Second)
+		res.ttl = min(res.ttl, time.Duration(rr.Header().TTL)*time.Second)
 	}
 	return addresses(records), nil
 }

@@ -10,7 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnsconf"
+	"codeberg.org/miekg/dns/dnsutil"
 
 	"supercluster/internal/base/fault"
 	"supercluster/registry/discoveryspec"
@@ -44,7 +46,7 @@ type resolver struct {
 
 func newResolver(servers []string, dial dialFunc, hasTCP *sync.Map) (*resolver, error) {
 	if len(servers) == 0 {
-		host, err := dns.ClientConfigFromFile(resolvConf)
+		host, err := dnsconf.FromFile(resolvConf)
 		if err != nil || len(host.Servers) == 0 {
 			return nil, fault.New(fault.Unavailable, "cannot find a resolver in %s", resolvConf).WithHint("set dns.servers")
 		}
@@ -75,16 +77,17 @@ func (r *resolver) lookup(ctx context.Context, name string, kind uint16) (answer
 		}
 		alias := ""
 		for _, rr := range m.Answer {
-			found.ttl = min(found.ttl, time.Duration(rr.Header().Ttl)*time.Second)
+			found.ttl = min(found.ttl, time.Duration(rr.Header().TTL)*time.Second)
 			if cname, ok := rr.(*dns.CNAME); ok {
 				alias = cname.Target
-			} else if rr.Header().Rrtype == kind {
+			} else if dns.RRToType(rr) == kind {
 				found.records = append(found.records, rr)
 			}
 		}
 		for _, rr := range m.Extra {
-			if h := rr.Header(); h.Rrtype == dns.TypeA || h.Rrtype == dns.TypeAAAA {
-				found.extra[dns.CanonicalName(h.Name)] = append(found.extra[dns.CanonicalName(h.Name)], rr)
+			if kind := dns.RRToType(rr); kind == dns.TypeA || kind == dns.TypeAAAA {
+				owner := dnsutil.Canonical(rr.Header().Name)
+				found.extra[owner] = append(found.extra[owner], rr)
 			}
 		}
 		if len(found.records) > 0 {
@@ -138,13 +141,15 @@ func unusable(m *dns.Msg) error {
 
 // query asks one server over UDP, and again over TCP if the response may be incomplete.
 func (r *resolver) query(ctx context.Context, server, name string, kind uint16) (*dns.Msg, error) {
-	m, err := r.exchange(ctx, "udp", server, new(dns.Msg).SetQuestion(name, kind).SetEdns0(udpSize, false))
+	q := dns.NewMsg(name, kind)
+	q.UDPSize = udpSize
+	m, err := r.exchange(ctx, "udp", server, q)
 	// A response that was cut may not parse. FORMERR is how a server without EDNS responds.
 	needsTCP := m != nil && (err != nil || m.Truncated || m.Rcode == dns.RcodeFormatError)
 	if m == nil || !needsTCP && m.Len() < fullSize {
 		return m, err
 	}
-	whole, err := r.exchange(ctx, "tcp", server, new(dns.Msg).SetQuestion(name, kind))
+	whole, err := r.exchange(ctx, "tcp", server, dns.NewMsg(name, kind))
 	if err == nil {
 		r.hasTCP.Store(server, true)
 	} else if _, worked := r.hasTCP.Load(server); !worked && !needsTCP { // the server may be reachable only over UDP
@@ -162,6 +167,6 @@ func (r *resolver) exchange(ctx context.Context, network, server string, q *dns.
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
-	m, _, err := (&dns.Client{Timeout: queryTimeout}).ExchangeWithConnContext(ctx, q, &dns.Conn{Conn: conn})
+	m, _, err := (&dns.Client{Transport: &dns.Transport{ReadTimeout: queryTimeout}}).ExchangeWithConn(ctx, q, conn)
 	return m, err
 }

@@ -1,12 +1,15 @@
 package testacme
 
 import (
-	"net"
+	"context"
+	"encoding/base64"
+	"net/netip"
 	"sync"
 	"testing"
-	"time"
 
-	"github.com/miekg/dns"
+	"codeberg.org/miekg/dns"
+	"codeberg.org/miekg/dns/dnstest"
+	"codeberg.org/miekg/dns/dnsutil"
 )
 
 const zone = "example."
@@ -22,16 +25,11 @@ type DNS struct {
 }
 
 func startDNS(t testing.TB) *DNS {
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	d := &DNS{names: map[string]string{}}
+	stop, address, err := dnstest.TCPServer("127.0.0.1:0", func(s *dns.Server) { s.Handler = dns.HandlerFunc(d.serve) })
 	must(t, err)
-	d, started := &DNS{Address: listener.Addr().String(), names: map[string]string{}}, make(chan struct{})
-	s := &dns.Server{
-		Listener: listener, Handler: dns.HandlerFunc(d.serve), TsigSecret: map[string]string{KeyName + ".": Secret},
-		MsgAcceptFunc: func(dns.Header) dns.MsgAcceptAction { return dns.MsgAccept }, NotifyStartedFunc: func() { close(started) },
-	}
-	go func() { _ = s.ActivateAndServe() }()
-	<-started
-	t.Cleanup(func() { must(t, s.Shutdown()) })
+	t.Cleanup(stop)
+	d.Address = address
 	return d
 }
 
@@ -59,12 +57,17 @@ func (d *DNS) TXT(name string) (values []string) {
 	return values
 }
 
-func (d *DNS) serve(w dns.ResponseWriter, req *dns.Msg) {
-	resp, q := new(dns.Msg).SetReply(req), req.Question[0]
-	header := dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: dns.ClassINET}
-	gone, _ := d.gone.Load(q.Name)
+func (d *DNS) serve(_ context.Context, w dns.ResponseWriter, req *dns.Msg) {
+	err := req.Unpack()
+	secret, _ := base64.StdEncoding.DecodeString(Secret)
+	signer, state, signed := dns.HmacTSIG{Secret: secret}, new(dns.TSIGOption), dnsutil.IsTSIG(req)
+	valid := signed != nil && signed.Hdr.Name == KeyName+"." && dns.TSIGVerify(req, signer, state) == nil
+	resp := dnsutil.SetReply(new(dns.Msg), req)
+	name, kind := dnsutil.Question(req)
+	header := dns.Header{Name: name, Class: dns.ClassINET}
+	gone, _ := d.gone.Load(name)
 	switch update := req.Opcode == dns.OpcodeUpdate; {
-	case w.TsigStatus() != nil, update && (req.IsTsig() == nil || q.Name != zone):
+	case err != nil, signed != nil && !valid, update && (!valid || name != zone):
 		resp.Rcode = dns.RcodeNotAuth
 	case update:
 		for _, rr := range req.Ns {
@@ -72,18 +75,19 @@ func (d *DNS) serve(w dns.ResponseWriter, req *dns.Msg) {
 				d.Set(txt.Hdr.Name, txt.Txt[0], txt.Hdr.Class == dns.ClassINET)
 			}
 		}
-	case q.Qtype == dns.TypeSOA:
+	case kind == dns.TypeSOA:
 		header.Name = zone
 		resp.Ns = []dns.RR{&dns.SOA{Hdr: header, Ns: zone, Mbox: zone}}
-	case q.Qtype == dns.TypeA && gone != true:
-		resp.Answer = []dns.RR{&dns.A{Hdr: header, A: net.IPv4(127, 0, 0, 1)}}
-	case q.Qtype == dns.TypeTXT:
-		for _, value := range d.TXT(q.Name) {
+	case kind == dns.TypeA && gone != true:
+		resp.Answer = []dns.RR{&dns.A{Hdr: header, Addr: netip.MustParseAddr("127.0.0.1")}}
+	case kind == dns.TypeTXT:
+		for _, value := range d.TXT(name) {
 			resp.Answer = append(resp.Answer, &dns.TXT{Hdr: header, Txt: []string{value}})
 		}
 	}
-	if signed := req.IsTsig(); signed != nil {
-		resp.SetTsig(signed.Hdr.Name, signed.Algorithm, signed.Fudge, time.Now().Unix())
+	if valid {
+		resp.Pseudo = []dns.RR{dns.NewTSIG(signed.Hdr.Name, signed.Algorithm, signed.Fudge)}
+		_ = dns.TSIGSign(resp, signer, state) // the client rejects a wrong signature
 	}
-	_ = w.WriteMsg(resp)
+	_, _ = resp.WriteTo(w)
 }
