@@ -40,13 +40,12 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
-	"golang.org/x/sync/errgroup"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/tasks/following"
 	"supercluster/internal/tasks/leading"
+	"supercluster/internal/tasks/reconcile"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
@@ -97,7 +96,6 @@ type Config struct {
 type Sender struct {
 	cfg  Config
 	self string
-	wake chan struct{}
 	// caughtUp has the time of the region's last fence once that has ended, and this server has compared all items with the group.
 	caughtUp atomic.Pointer[int64]
 	// checked is set while shared tokens need not wait for the group. began is when FollowGroup did, or -1 if there was no group.
@@ -105,13 +103,10 @@ type Sender struct {
 	began   atomic.Int64
 
 	mu sync.Mutex
-	at record.Positions // of the last commit that was read
 	// tracked has the items that are shared or have replicas, with the namespaces that may have these.
 	tracked map[rbac.Item][]uint32
-	// dirty has the items to reconcile. The value is true if the item itself has changed.
-	dirty map[rbac.Item]bool
-	// failed has the items to retry. The value is true if the cause is temporary.
-	failed   map[rbac.Item]bool
+	// queue has the items to reconcile. They are urgent if the item itself has changed.
+	queue    *reconcile.Queue[rbac.Item, record.Commit, record.Positions]
 	problems map[rbac.Item]string
 	// review is set if the adoptions may need maintenance.
 	review bool
@@ -119,7 +114,7 @@ type Sender struct {
 
 // New returns a Sender.
 func New(cfg Config) (*Sender, error) {
-	s := &Sender{cfg: cfg, self: hex.EncodeToString(cfg.Self[:]), wake: make(chan struct{}, 1)}
+	s := &Sender{cfg: cfg, self: hex.EncodeToString(cfg.Self[:])}
 	s.reset()
 	_, err := cfg.Meter.Int64ObservableGauge("supercluster.access.unsent",
 		metric.WithDescription("Tokens, roles, bindings, local revocations and link settings that are not sent to all regions that they name. Reported by the leader while there are any."),
@@ -138,7 +133,10 @@ func (s *Sender) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tracked, s.problems = map[rbac.Item][]uint32{}, map[rbac.Item]string{}
-	s.dirty, s.failed = map[rbac.Item]bool{}, map[rbac.Item]bool{}
+	s.review = true
+	s.queue = reconcile.New[rbac.Item](reconcile.Config[record.Commit, record.Positions]{
+		Lock: &s.mu, Views: s.cfg.Views, Note: s.note, Pass: s.pass, Workers: workers, Period: retryPause, PerFailure: time.Millisecond,
+	})
 }
 
 // Problems reports the records that are not sent. It does not name them, because its readers may not
@@ -188,11 +186,7 @@ func (s *Sender) lead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.at = from
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.cfg.Region.Follow(following.Lazy(ctx), from, 0, s.note) })
-	g.Go(func() error { return s.work(ctx) })
-	return g.Wait()
+	return s.queue.Run(ctx, from, s.cfg.Region.Follow)
 }
 
 // mark schedules the item of a record, unless it is not shared. The caller holds the lock.
@@ -208,12 +202,11 @@ func (s *Sender) mark(r *record.Record, changed bool) {
 	if carried && !slices.Contains(spaces, r.Key.Namespace) {
 		spaces = append(slices.Clip(spaces), r.Key.Namespace)
 	}
-	s.tracked[item], s.dirty[item] = spaces, s.dirty[item] || changed
+	s.tracked[item] = spaces
+	s.queue.Mark(item, changed)
 }
 
-func (s *Sender) note(commits []record.Commit, at record.Positions) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *Sender) note(commits []record.Commit) {
 	all, settings := false, false
 	for i := range commits {
 		for j := range commits[i].Events {
@@ -221,31 +214,20 @@ func (s *Sender) note(commits []record.Commit, at record.Positions) error {
 				s.mark(r, r.Key.Shard == record.ShardSystem)
 				all, settings = all || affectsAll(r.Key), settings || r.Key.Scope > record.ScopeRegion
 				item, _ := rbac.ItemOf(r.Key)
-				s.review, all = s.review || item.IsSetting() || r.Key.Kind == record.KindRegion, all || item.Type == rbac.ItemAdoption
+				all = all || item.Type == rbac.ItemAdoption
+				if item.IsSetting() || r.Key.Kind == record.KindRegion {
+					s.review = true
+					s.queue.Wake()
+				}
 			}
 		}
 	}
 	if all || settings {
 		for item := range s.tracked {
 			if all || item.IsSetting() {
-				s.recheck(item)
+				s.queue.Mark(item, false)
 			}
 		}
-	}
-	s.at = at
-	s.signal()
-	return nil
-}
-
-func (s *Sender) recheck(item rbac.Item) {
-	if !s.dirty[item] {
-		s.dirty[item] = false
-	}
-}
-
-func (s *Sender) signal() {
-	if len(s.dirty) > 0 || s.review {
-		lifecycle.Wake(s.wake)
 	}
 }
 
@@ -255,84 +237,48 @@ func affectsAll(k record.Key) bool {
 	return k.Kind == record.KindRegion || k.Kind == record.KindPlacement || k.Kind == record.KindSetting && (group == "link" || group == "channel")
 }
 
-func (s *Sender) work(ctx context.Context) error {
-	var retry <-chan time.Time
-	for review := true; ; {
-		s.mu.Lock()
-		review, s.review = review || s.review, false
-		s.mu.Unlock()
-		if err := s.pass(ctx); err != nil {
-			return err
-		}
-		if review {
-			waits, err := s.maintain(ctx)
-			if lasting(err) && ctx.Err() == nil {
-				s.cfg.Log.Warn("cannot apply a takeover of shared access", "error", err)
-			}
-			review = !lasting(err) && (waits || err != nil)
-		}
-		if retry == nil && (review || len(s.failed) > 0) {
-			retry = time.After(retryPause + time.Duration(len(s.failed))*time.Millisecond)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-s.wake:
-		case <-retry:
-			s.mu.Lock()
-			for item := range s.failed {
-				s.recheck(item)
-			}
-			retry, s.failed = nil, map[rbac.Item]bool{}
-			s.mu.Unlock()
-		}
-	}
-}
-
 // settled reports whether no item is waiting, so that the repairs after a restore are complete.
 func (s *Sender) settled() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.dirty) == 0 && !slices.Contains(slices.Collect(maps.Values(s.failed)), true)
+	return s.queue.Settled(func(err error) bool { return !lasting(err) && !fault.Is(err, fault.Exhausted) })
 }
 
-// pass reconciles all changed items and some of the other dirty ones.
-func (s *Sender) pass(ctx context.Context) error {
+// pass reconciles all changed items and some of the other dirty ones. It then maintains the adoptions, if they may need it.
+func (s *Sender) pass(ctx context.Context) (again bool, _ error) {
 	s.mu.Lock()
-	var steps []*step
-	for item, changed := range s.dirty {
-		if changed || len(steps) < maxRechecks {
-			steps = append(steps, &step{item: item, spaces: slices.Clone(s.tracked[item])})
-			delete(s.dirty, item)
-		}
+	steps := map[rbac.Item]*step{}
+	for item := range s.queue.Take(maxRechecks) {
+		steps[item] = &step{item: item, spaces: slices.Clone(s.tracked[item])}
 	}
-	at := s.at
-	s.signal()
+	review := s.review
+	s.review = false
 	s.mu.Unlock()
-	if err := s.cfg.Views.Wait(ctx, at); err != nil {
+	err := s.queue.Reconcile(ctx, maps.Keys(steps), func(ctx context.Context, item rbac.Item) error {
+		err := steps[item].run(ctx, s)
+		if ctx.Err() == nil {
+			s.finish(steps[item], err)
+		}
 		return err
+	})
+	if err != nil || !review {
+		return false, err
 	}
-	var g errgroup.Group
-	g.SetLimit(workers)
-	for _, st := range steps {
-		g.Go(func() error {
-			err := st.run(ctx, s)
-			if ctx.Err() == nil {
-				s.finish(st, err)
-			}
-			return nil
-		})
+	waits, err := s.maintain(ctx)
+	if lasting(err) && ctx.Err() == nil {
+		s.cfg.Log.Warn("cannot apply a takeover of shared access", "error", err)
 	}
-	return g.Wait()
+	again = !lasting(err) && (waits || err != nil)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.review = s.review || again
+	return again, nil
 }
 
 func (s *Sender) finish(st *step, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, dirty := s.dirty[st.item]
-	if err != nil {
-		s.failed[st.item] = !lasting(err) && !fault.Is(err, fault.Exhausted)
-	} else if st.unused() && !dirty {
+	if err == nil && st.unused() && !s.queue.IsDirty(st.item) {
 		delete(s.tracked, st.item)
 	}
 	if lasting(err) {

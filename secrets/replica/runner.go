@@ -95,7 +95,8 @@ func (r *Runner) Reconciled(revision uint64) bool {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.idle && t.at.System >= revision && len(t.dirty)+len(t.placed) == 0
+	at, idle := t.queue.Idle()
+	return idle && at.System >= revision
 }
 
 // lead runs terms until ctx ends. A term fails if it cannot read the store or falls behind compaction.

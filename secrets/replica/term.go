@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -16,8 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/base/retry"
-	"supercluster/internal/tasks/following"
+	"supercluster/internal/tasks/reconcile"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
@@ -52,40 +52,33 @@ type outcome struct {
 	elsewhere string
 }
 
-// attempt schedules the next attempt for a secret that has failed.
-type attempt struct {
-	at       time.Time
-	failures int
-}
-
 // term is the work of one leader. It scans the secrets once, and then follows the commits.
 type term struct {
 	*Runner
-	wake, ringChanged chan struct{}
+	ringChanged chan struct{}
 
 	mu sync.Mutex
-	// at is the position of the last commit that has been read.
-	at record.Positions
-	// idle is set while no pass runs, after the first.
-	idle bool
-	// dirty has the secrets that have changed. The value is false if only the secret's own record has.
-	dirty map[secretID]bool
+	// queue has the secrets that have changed. They are not urgent if only the secret's own record has.
+	queue *reconcile.Queue[secretID, record.Commit, record.Positions]
 	// placed has the names of the namespaces whose placements have changed. It omits their tenants, for which peers have other IDs.
 	placed map[string]bool
 	// regions has the documents of the regions that have changed in this term, as regionChanged compares them.
 	regions map[record.Key]*pb.Region
 	// tracked has the secrets that take part in replication.
 	tracked map[secretID]outcome
-	failed  map[secretID]attempt
 	// problems counts the tracked secrets that have a problem, by its reason.
 	problems map[string]int64
 }
 
 func newTerm(r *Runner) *term {
-	return &term{
-		Runner: r, wake: make(chan struct{}, 1), dirty: map[secretID]bool{}, tracked: map[secretID]outcome{}, failed: map[secretID]attempt{},
+	t := &term{
+		Runner: r, tracked: map[secretID]outcome{},
 		placed: map[string]bool{}, regions: map[record.Key]*pb.Region{}, problems: map[string]int64{}, ringChanged: make(chan struct{}, 1),
 	}
+	t.queue = reconcile.New[secretID](reconcile.Config[record.Commit, record.Positions]{
+		Lock: &t.mu, Views: r.cfg.Views, Note: t.note, Pass: t.pass, Workers: workers, Period: firstPause, MaxBackoff: maxPause,
+	})
+	return t
 }
 
 func (t *term) run(ctx context.Context) error {
@@ -93,16 +86,16 @@ func (t *term) run(ctx context.Context) error {
 		return err
 	}
 	from, err := t.cfg.Region.Load(ctx, func(rec record.Record) error {
+		t.mu.Lock()
+		defer t.mu.Unlock()
 		t.mark(rec.Key)
 		return nil
 	}, followedKinds...)
 	if err != nil {
 		return err
 	}
-	t.at = from
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return t.cfg.Region.Follow(following.Lazy(ctx), from, 0, t.note) })
-	g.Go(func() error { return t.work(ctx) })
+	g.Go(func() error { return t.queue.Run(ctx, from, t.cfg.Region.Follow) })
 	g.Go(func() error { return t.watchRejections(ctx) })
 	g.Go(func() error { return t.publishRotations(ctx) })
 	return g.Wait()
@@ -116,24 +109,22 @@ func (t *term) watchRejections(ctx context.Context) error {
 			continue
 		}
 		t.mu.Lock()
-		for id := range t.tracked {
-			t.dirty[id] = true
-		}
+		t.markTracked()
 		t.mu.Unlock()
-		lifecycle.Wake(t.wake)
 	}
 	return nil
 }
 
-func (t *term) mark(k record.Key) {
-	id := idOf(k)
-	t.dirty[id] = t.dirty[id] || k.Kind != record.KindSecret
+func (t *term) mark(k record.Key) { t.queue.Mark(idOf(k), k.Kind != record.KindSecret) }
+
+func (t *term) markTracked() {
+	for id := range t.tracked {
+		t.queue.Mark(id, true)
+	}
 }
 
 // note marks the secrets that commits affect.
-func (t *term) note(commits []record.Commit, at record.Positions) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (t *term) note(commits []record.Commit) {
 	all := false
 	for i := range commits {
 		for j := range commits[i].Events {
@@ -145,20 +136,15 @@ func (t *term) note(commits []record.Commit, at record.Positions) error {
 				_, rest, _ := strings.Cut(k.Name, "/")
 				namespace, _, _ := strings.Cut(rest, "/")
 				t.placed[namespace] = true
+				t.queue.Wake()
 			} else if k.Shard == record.ShardSystem && t.affectsAll(&commits[i].Events[j].Record) {
 				all = true
 			}
 		}
 	}
 	if all {
-		for id := range t.tracked {
-			t.dirty[id] = true
-		}
+		t.markTracked()
 	}
-	if t.at = at; len(t.dirty)+len(t.placed) > 0 {
-		lifecycle.Wake(t.wake)
-	}
-	return nil
 }
 
 // affectsAll reports whether a system record describes peers, or what this region exchanges with them.
@@ -189,41 +175,12 @@ func (t *term) regionChanged(rec *record.Record) bool {
 	return !proto.Equal(before, doc)
 }
 
-func (t *term) work(ctx context.Context) error {
-	var retry <-chan time.Time
-	for {
-		if err := t.pass(ctx); err != nil {
-			return err
-		}
-		t.mu.Lock()
-		t.idle = true
-		t.mu.Unlock()
-		if retry == nil && len(t.failed) > 0 {
-			retry = time.After(firstPause)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.wake:
-		case now := <-retry:
-			retry = nil
-			t.mu.Lock()
-			for id, next := range t.failed {
-				if !now.Before(next.at) {
-					t.dirty[id] = true
-				}
-			}
-			t.mu.Unlock()
-		}
-	}
-}
-
 // takeDirty returns the secrets that have changed or that depend on a changed placement or twin, and forgets those changes.
 // No step may be running, because it could be about to store that its secret is claimed.
 func (t *term) takeDirty(namespaceNamed func(tenant, namespace uint32) (registry.NamespaceKey, bool)) map[secretID]bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	dirty := t.dirty
+	dirty := t.queue.Take(math.MaxInt)
 	if len(t.placed) > 0 {
 		for id, last := range t.tracked {
 			if in, ok := namespaceNamed(id.tenant, id.namespace); !ok || last.claimed || t.placed[in.Namespace] {
@@ -240,41 +197,19 @@ func (t *term) takeDirty(namespaceNamed func(tenant, namespace uint32) (registry
 			}
 		}
 	}
-	t.dirty, t.idle = map[secretID]bool{}, false
 	clear(t.placed)
 	return dirty
 }
 
 // pass reconciles the secrets that have changed.
-func (t *term) pass(ctx context.Context) error {
+func (t *term) pass(ctx context.Context) (again bool, _ error) {
 	dirty := t.takeDirty(t.cfg.Views.View().NamespaceNamed)
-	if err := t.awaitView(ctx); err != nil {
-		return err
+	if err := t.queue.Await(ctx); err != nil {
+		return false, err
 	}
 	maps.DeleteFunc(dirty, func(id secretID, forced bool) bool { return !t.track(id, forced) })
-	// A change of the peers since the first wait has not marked the secrets that are newly tracked.
-	if err := t.awaitView(ctx); err != nil {
-		return err
-	}
-	var g errgroup.Group
-	g.SetLimit(workers)
-	for id := range dirty {
-		if ctx.Err() == nil {
-			g.Go(func() error {
-				t.step(ctx, id)
-				return nil
-			})
-		}
-	}
-	return g.Wait()
-}
-
-// awaitView waits until the view shows the commits that have been read.
-func (t *term) awaitView(ctx context.Context) error {
-	t.mu.Lock()
-	at := t.at
-	t.mu.Unlock()
-	return t.cfg.Views.Wait(ctx, at)
+	// Reconcile waits again, because a change of the peers since the first wait has not marked the secrets that are newly tracked.
+	return false, t.queue.Reconcile(ctx, maps.Keys(dirty), t.step)
 }
 
 // track reports whether a secret may take part in replication. If so, it is tracked from now on.
@@ -307,12 +242,12 @@ func find(v *registry.View, id secretID) (registry.Ref, *registry.SecretView, bo
 }
 
 // step reconciles one secret in both directions.
-func (t *term) step(ctx context.Context, id secretID) {
+func (t *term) step(ctx context.Context, id secretID) error {
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	ref, _, ok := find(t.cfg.Views.View(), id)
 	if t.cfg.Views.View().Hold(ref.NamespaceKey) != 0 { // it stays tracked, and is marked again when the hold ends
-		return
+		return nil
 	}
 	var in, out outcome
 	var inErr, outErr error
@@ -333,17 +268,12 @@ func (t *term) step(ctx context.Context, id secretID) {
 	defer t.mu.Unlock()
 	for name := range strings.SplitSeq(now.elsewhere, "\x00") {
 		if _, tracked := t.tracked[id.named(name)]; name != "" && !tracked {
-			t.dirty[id.named(name)] = true
-			lifecycle.Wake(t.wake)
+			t.queue.Mark(id.named(name), true)
 		}
 	}
 	before := t.tracked[id]
 	if err != nil {
 		now.problem = cmp.Or(now.problem, before.problem)
-		failures := t.failed[id].failures + 1
-		t.failed[id] = attempt{time.Now().Add(retry.Pause(firstPause, maxPause, failures)), failures}
-	} else {
-		delete(t.failed, id)
 	}
 	if now.problem != before.problem && now.problem.text != "" && ctx.Err() == nil {
 		t.log(ctx, ref, now.problem, err)
@@ -356,6 +286,7 @@ func (t *term) step(ctx context.Context, id secretID) {
 		delete(t.tracked, id)
 		t.answers.forget(id)
 	}
+	return err
 }
 
 func (t *term) log(ctx context.Context, ref registry.Ref, p problem, err error) {

@@ -19,6 +19,7 @@ func TestTerm_ReconcilesOnlyWhatAPlacementAffects(t *testing.T) {
 		return registry.NamespaceKey{Tenant: "default", Namespace: name}, ok
 	}
 	term := newTerm(&Runner{})
+	term.takeDirty(named)
 	term.tracked = map[secretID]outcome{
 		{namespace: 1, name: "cart"}:    {sent: true},
 		{namespace: 2, name: "bank"}:    {copied: true},
@@ -35,17 +36,15 @@ func TestTerm_ReconcilesOnlyWhatAPlacementAffects(t *testing.T) {
 		{record.KindSetting, "move/1/1/", ""},
 		{record.KindRegion, "self", "bank cart claimed gone"},
 	} {
-		term.wake = make(chan struct{}, 1)
 		changed := record.Record{Key: record.Key{Shard: record.ShardSystem, Kind: c.kind, Name: c.name}}
-		if err := term.note([]record.Commit{{Events: []record.Event{{Record: changed}}}}, record.Positions{}); err != nil {
-			t.Fatal(err)
-		}
+		term.note([]record.Commit{{Events: []record.Event{{Record: changed}}}})
+		_, idle := term.queue.Idle()
 		var names []string
 		for id := range term.takeDirty(named) {
 			names = append(names, id.name)
 		}
 		slices.Sort(names)
-		if got, woken := strings.Join(names, " "), len(term.wake) > 0; got != c.want || woken != (c.want != "") {
+		if got, woken := strings.Join(names, " "), !idle; got != c.want || woken != (c.want != "") {
 			t.Errorf("after a change of %s: reconciles %q, want %q; woken: %t", c.name, got, c.want, woken)
 		}
 	}
