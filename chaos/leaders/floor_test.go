@@ -65,9 +65,9 @@ func TestFloor_WaitsForAManualFinish(t *testing.T) {
 		r.prints(step, command)
 	}
 	r.responds("/healthz", http.StatusOK)
-	for _, path := range []string{"/readyz", "/api/v1/tenants", "/v1/kv/a"} {
-		r.responds(path, http.StatusServiceUnavailable)
-	}
+	r.responds("/readyz", http.StatusServiceUnavailable)
+	r.responds("/api/v1/tenants", http.StatusServiceUnavailable)
+	r.responds("/v1/kv/a", http.StatusInternalServerError) // as Consul responds without a leader
 	r.prints("the region is at feature level 9", "upgrade finish")
 	r.compare("data directory", "at-end.json", true)
 	r.responds("/readyz", http.StatusOK)
