@@ -130,7 +130,7 @@ func routingError(ctx context.Context, _ *runtime.ServeMux, _ runtime.Marshaler,
 	case http.StatusBadRequest:
 		writeError(w, r, fault.New(fault.Invalid, "cannot parse the path %q", r.URL.Path), id)
 	default:
-		writeError(w, r, fault.New(fault.NotFound, "path %s not found", r.URL.Path).
+		writeError(w, r, status.UnknownPath(r.URL.Path).
 			WithHint("the API is described at /openapi.yaml"), id)
 	}
 }

@@ -108,7 +108,7 @@ func (h *httpHandler) route(ctx context.Context, x httpExchange) {
 			h.api(w, r)
 		}
 	default:
-		writeError(w, r, fault.New(fault.NotFound, "path %s not found", path).
+		writeError(w, r, status.UnknownPath(path).
 			WithHint("the API is served under /api/v1 and described at /openapi.yaml"), id)
 	}
 }

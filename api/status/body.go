@@ -22,6 +22,14 @@ type Body struct {
 	RetryAfterSeconds int64 `json:"retry_after_seconds,omitempty"`
 }
 
+// unknownPath is a reason that only the HTTP API has.
+const unknownPath fault.Reason = "unknown-path"
+
+// UnknownPath returns the error for a path that the HTTP API does not have. Its reason tells it from a missing record.
+func UnknownPath(path string) *fault.Error {
+	return fault.New(fault.NotFound, "path %s not found", path).WithReason(unknownPath, nil)
+}
+
 // NewBody makes the HTTP form of an error.
 func NewBody(err error, requestID string) Body {
 	e := printable(Public(err))

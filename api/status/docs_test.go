@@ -44,7 +44,11 @@ func page() []byte {
 		fmt.Fprintf(&b, "| `%s` | %s | `%s` | %d | %d | %s |\n", k, retry, row.Code, row.HTTP, row.Exit, row.Help)
 	}
 	b.WriteString(pageReasons)
-	for _, r := range fault.Reasons() {
+	httpOnly := fault.ReasonDoc{
+		Reason:  unknownPath,
+		Meaning: "The HTTP API does not have the path of the request. Check the URL of the server.",
+	}
+	for _, r := range append([]fault.ReasonDoc{httpOnly}, fault.Reasons()...) {
 		of := "error"
 		if r.Warning {
 			of = "warning"

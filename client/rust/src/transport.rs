@@ -185,7 +185,7 @@ impl Transport {
         }
         let failed = match serde_json::from_reader::<_, Failure>((&mut response.body).take(64 << 10)) {
             // A URL with a wrong path must not be mistaken for a missing entry.
-            Ok(failure) if status == 404 && failure.message.starts_with("path /") => {
+            Ok(failure) if status == 404 && failure.is_unknown_path() => {
                 let message = format!("{server} does not support this request: {}", failure.message);
                 Error::new(ErrorKind::Unsupported, message).into()
             }

@@ -123,7 +123,15 @@ pub(crate) struct Failure {
     pub message: String,
     hint: String,
     field: String,
+    reason: String,
     pub retry_after_seconds: f64,
+}
+
+impl Failure {
+    pub fn is_unknown_path(&self) -> bool {
+        // Servers of release 0.5.0 send no reason. Their message can no longer change.
+        self.reason == "unknown-path" || self.reason.is_empty() && self.message.starts_with("path /")
+    }
 }
 
 impl From<Failure> for Error {

@@ -38,6 +38,13 @@ FAILURES = (OSError, http.client.HTTPException, ValueError, TypeError, KeyError,
 _KIND_BY_STATUS = {401: "unauthenticated", 403: "denied", 413: "too-large", 429: "busy"}
 
 
+def _is_unknown_path(body: dict[str, Any]) -> bool:
+    if reason := body.get("reason"):
+        return bool(reason == "unknown-path")
+    # Servers of release 0.5.0 send no reason. Their message can no longer change.
+    return str(body["message"]).startswith("path ")
+
+
 class Server(NamedTuple):
     """The address of a server."""
 
@@ -171,7 +178,7 @@ class Connection:
     def _rejection(self, response: http.client.HTTPResponse) -> SuperClusterError:
         with contextlib.suppress(*FAILURES):
             body = self.read()
-            if body.get("kind") == "not-found" and body["message"].startswith("path "):
+            if body.get("kind") == "not-found" and _is_unknown_path(body):
                 # This must not be mistaken for a missing entry.
                 body.update(kind="unsupported", hint="check the URL of the server")
             if body.get("kind"):

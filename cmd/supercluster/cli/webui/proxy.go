@@ -62,7 +62,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, fault.New(fault.Unauthenticated, "the request does not have the secret of `supercluster ui`").
 			WithHint("open the URL that the command printed"))
 	case !strings.HasPrefix(path.Clean(r.URL.Path), "/api/"):
-		writeError(w, fault.New(fault.NotFound, "path %s not found", r.URL.Path).WithHint("only the paths under /api/ are forwarded"))
+		writeError(w, status.UnknownPath(r.URL.Path).WithHint("only the paths under /api/ are forwarded"))
 	case strings.HasPrefix(path.Clean(r.URL.Path), "/api/v1/logout"):
 		writeJSON(w, http.StatusOK, struct{}{})
 	default:
