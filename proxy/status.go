@@ -62,15 +62,15 @@ func serviceOf(cluster string) string {
 }
 
 // withheld implements upstream.Set.Withheld.
-func (e *engine) withheld(cluster string) (reasons []string) {
+func (e *engine) withheld(cluster string) (all []upstream.Backend) {
 	for _, in := range e.Files.Instances(serviceOf(cluster)) {
 		if in.Draining {
-			reasons = append(reasons, in.Addresses[0]+" is draining")
+			all = append(all, upstream.Backend{Address: in.Addresses[0], State: upstream.Draining})
 		} else if in.Failure != "" {
-			reasons = append(reasons, in.Addresses[0]+" is failing: "+in.Failure)
+			all = append(all, upstream.Backend{Address: in.Addresses[0], State: upstream.Failing, Reason: in.Failure})
 		}
 	}
-	return reasons
+	return all
 }
 
 // status returns everything for the page.

@@ -83,10 +83,12 @@ func (a *attempt) checkGateways(ctx context.Context) error {
 	blocked := len(unserved) > 0 && !a.worthOrdering(time.Now())
 	// A region without proxies needs no automatic certificate, and CAs limit the orders for one host.
 	remote := a.hasPeers() && !a.Certificate.GetAutomatic()
+	// A pending certificate has an error only while it waits for a proxy: a failure changes its state.
+	waiting := a.status().GetState() == pb.ACMEState_ACME_STATE_PENDING && a.status().GetLastError() != ""
 	switch some, _ := a.proxies(ctx, gateways, time.Now().Add(-scanInterval), time.Time{}); {
 	case blocked:
 		state, reason = pb.ACMEState_ACME_STATE_FAILED, describe(a.omittedFor)
-	case some, remote && a.status().GetLastError() == noProxy && time.Since(a.status().GetLastAttempt().AsTime()) > remoteAfter:
+	case some, remote && waiting && time.Since(a.status().GetLastAttempt().AsTime()) > remoteAfter:
 		return nil
 	}
 	if a.status().GetLastError() == reason {

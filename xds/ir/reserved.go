@@ -19,13 +19,22 @@ import (
 const (
 	anyLabel = `[a-z0-9-]+`
 	// ReservedBody is the response to a call of a service that a sidecar does not have.
-	ReservedBody = "no service has this name\n"
+	ReservedBody = missingMark + "has this name\n"
+	// missingMark starts the body of a direct response that replaces a missing service. It is a wire format:
+	// built-in proxies of other releases recognize the response by it, so it must not be reworded.
+	missingMark = "no service "
 	// Localhost is the only name without a dot that is not reserved.
 	Localhost = "localhost"
 	// PublicEndings matches the country codes, and common public and private top-level domains. Outside
 	// the default namespace they are not taken for ports: www.shop.com need not be in namespace shop.
 	PublicEndings = `[a-ce-tv-z][a-z]|d[ejkmoz]|u[agksyz]|com|net|org|edu|gov|info|app|dev|cloud|local|internal|test|example`
 )
+
+// MissingBody returns the response of a route whose service does not exist.
+func MissingBody(service string) string { return missingMark + service + "\n" }
+
+// IsMissingBody reports whether a body has the form of a MissingBody or of ReservedBody.
+func IsMissingBody(body string) bool { return strings.HasPrefix(body, missingMark) }
 
 var publicEnding = regexp.MustCompile(`^(` + PublicEndings + `)$`)
 

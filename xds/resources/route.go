@@ -91,7 +91,7 @@ func route(r ir.Route, has func(string) bool) *routev3.Route {
 	case r.Rule.GetFiles() != nil && r.Rule.GetService() == "":
 		out.Action = answering(404, "") // the file server responds first
 	case len(r.Backends) == 0 && (r.Cluster == "" || !has(r.Cluster)):
-		out.Action = answering(envoyconf.StatusUnavailable, "no service "+r.Target+"\n")
+		out.Action = answering(envoyconf.StatusUnavailable, ir.MissingBody(r.Target))
 	default:
 		out.Action = &routev3.Route_Route{Route: forward(r, has)}
 	}

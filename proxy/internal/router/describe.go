@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/proxy/internal/overview"
+	"supercluster/xds/ir"
 )
 
 // traits are what the filters of an entry do. The closures of filters cannot tell.
@@ -45,8 +46,7 @@ type summary struct {
 // summarize follows the compilation of the filters of a route.
 func (c *compiler) summarize(r *routev3.Route) summary {
 	s := summary{redirect: r.GetRedirect() != nil, status: uint16(r.GetDirectResponse().GetStatus())}
-	s.noService = s.status == http.StatusServiceUnavailable &&
-		strings.HasPrefix(r.GetDirectResponse().GetBody().GetInlineString(), "no service ")
+	s.noService = s.status == http.StatusServiceUnavailable && ir.IsMissingBody(r.GetDirectResponse().GetBody().GetInlineString())
 	s.traits = c.traits[string(r.GetTypedPerFilterConfig()[policiesName].GetValue())]
 	if shares := r.GetRoute().GetWeightedClusters().GetClusters(); len(shares) > 0 {
 		common := ^traits(0) // a policy of only some backends does not protect the route

@@ -150,19 +150,23 @@ func (c *Cluster) NoEndpoint() error {
 	if d := c.diagnosis.Load(); d != nil && d.balancer == current && time.Since(d.at) < time.Second {
 		return d.err
 	}
-	var reasons []string
+	var named []Backend
 	if c.set.Withheld != nil {
-		reasons = c.set.Withheld(c.name)
+		named = c.set.Withheld(c.name)
 	}
 	all := c.backends()
 	for _, b := range all {
 		if (b.State == Ejected || b.State == Unreachable) && b.LastError != nil {
 			b.Reason = b.LastError.Error()
 		}
-		known := func(reason string) bool { return strings.HasPrefix(reason, b.Address+" ") }
-		if b.State != Healthy && len(reasons) <= maxNamed && !slices.ContainsFunc(reasons, known) {
-			reasons = append(reasons, strings.TrimSuffix(b.Address+" is "+b.State+": "+b.Reason, ": "))
+		known := func(other Backend) bool { return other.Address == b.Address }
+		if b.State != Healthy && len(named) <= maxNamed && !slices.ContainsFunc(named, known) {
+			named = append(named, b)
 		}
+	}
+	var reasons []string
+	for _, b := range named {
+		reasons = append(reasons, strings.TrimSuffix(b.Address+" is "+b.State+": "+b.Reason, ": "))
 	}
 	switch {
 	case len(reasons) > maxNamed:

@@ -45,8 +45,8 @@ type Set struct {
 	Region string
 	// Relays is set for a mesh gateway. It forwards the mutual TLS of its callers, so it adds none to reach the mesh.
 	Relays bool
-	// Withheld, if set, says why some instances of a cluster are not among its endpoints. Each text starts with an address.
-	Withheld func(cluster string) []string
+	// Withheld, if set, returns the instances of a cluster that are not among its endpoints, with their Address, State and Reason.
+	Withheld func(cluster string) []Backend
 
 	secrets *certs.Store
 	stats   *stats.Registry
