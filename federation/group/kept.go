@@ -26,7 +26,7 @@ import (
 
 const keptPrefix = "survival-kept/"
 
-// The reasons for keeping a replica.
+// The reasons for keeping a replica. They are a stored format that other releases compare too, so they must not be reworded.
 const (
 	lostByRollback = "a majority of the group's replicas was rolled back"
 	lostWhileAway  = "the group was rolled back or restored while one of its replicas was away"

@@ -33,7 +33,7 @@ func (s *lostSetup) costsChangedHere(r state.Reader) (map[string]bool, error) {
 		} else if !known && !s.from.seemsLater(key, change.Revision, writer.Time) {
 			continue
 		}
-		if writer.Recovers() || writer.Message == mergedMessage || was == nil && writer.Actor == "federation" {
+		if writer.Recovers() || isMerge(writer) || was == nil && writer.Actor == "federation" {
 			continue
 		}
 		for _, c := range slices.Concat(now.GetCosts(), was.GetCosts()) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"supercluster/federation/feed"
+	"supercluster/federation/local"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -161,7 +162,7 @@ func (l *loss) orderItems() {
 // nextTxn plans the writes for the first items that have the same owner. A transaction has only one change message.
 func (l *loss) nextTxn() (txn *record.Txn, taken int, restored uint64, err error) {
 	mark := markOf(l.items[0])
-	txn = &record.Txn{Shard: record.ShardData, Writer: withMark(l.h.writer(), mark)}
+	txn = &record.Txn{Shard: record.ShardData, Writer: local.WithMark(l.h.writer(), mark)}
 	err = l.h.f.here.Read(func(r state.Reader) error {
 		if row, _, err := state.ReadFederation(r); err != nil {
 			return err

@@ -14,11 +14,3 @@ func markOf(item record.FeedItem) string {
 	}
 	return registry.OwnerMark(message)
 }
-
-// withMark appends an owner's mark to the message of a writer.
-func withMark(w record.Writer, mark string) record.Writer {
-	if mark != "" {
-		w.Message += " " + mark
-	}
-	return w
-}

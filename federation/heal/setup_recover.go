@@ -165,8 +165,10 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 	}, registry.RegionRecordKey(s.f.here.Identity.RegionID))
 }
 
-// mergedMessage marks the writes of mergeDocument.
+// mergedMessage marks the writes of mergeDocument. It is a stored format that other releases read too, so it must not be reworded.
 const mergedMessage = "merged the recovered members and costs with a local change"
+
+func isMerge(w record.Writer) bool { return w.Message == mergedMessage }
 
 // mergeDocument restores the members and costs if recoverNames has left the document alone because an
 // operator has changed it. A mark of removal on either side takes precedence.

@@ -25,6 +25,15 @@ func StoredHealing(r state.Reader) (*pb.Healing, error) {
 	return report, nil
 }
 
+// WithMark appends the mark of a record's owner or set to the message of a writer. A mark starts with "[".
+// The result is a stored format, which Recovers reads.
+func WithMark(w record.Writer, mark string) record.Writer {
+	if mark != "" {
+		w.Message += " " + mark
+	}
+	return w
+}
+
 // Recovers is like Writer.Recovers, but also accepts the mark of a record's owner or set, which healing keeps in the message.
 func Recovers(w record.Writer) bool {
 	w.Message, _, _ = strings.Cut(w.Message, " [")

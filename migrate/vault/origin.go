@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"time"
+
+	"supercluster/registry/secretspec"
 )
 
 // origin identifies the version in Vault from which a version was copied. It is stored as the change
@@ -20,17 +22,17 @@ type origin struct {
 	outdated bool
 }
 
-var originFormat = regexp.MustCompile(`^imported from Vault: (.+) \(mount ([^ ,]*)(?:, version ([0-9]+) of (\S+)(, outdated)?)?\)$`)
+var originFormat = regexp.MustCompile(`^` + secretspec.ImportMark + `(.+) \(mount ([^ ,]*)(?:, version ([0-9]+) of (\S+)(, outdated)?)?\)$`)
 
 func (o origin) String() string {
 	if o.number == 0 {
-		return fmt.Sprintf("imported from Vault: %s (mount %s)", o.path, o.accessor)
+		return fmt.Sprintf(secretspec.ImportMark+"%s (mount %s)", o.path, o.accessor)
 	}
 	when := o.created.UTC().Format(time.RFC3339Nano)
 	if o.outdated {
 		when += ", outdated"
 	}
-	return fmt.Sprintf("imported from Vault: %s (mount %s, version %d of %s)", o.path, o.accessor, o.number, when)
+	return fmt.Sprintf(secretspec.ImportMark+"%s (mount %s, version %d of %s)", o.path, o.accessor, o.number, when)
 }
 
 // parseOrigin returns the zero origin for any other message.

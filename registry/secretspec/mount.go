@@ -14,8 +14,13 @@ const (
 	BuiltInMount = "secret/"
 	// SpareRoot is the folder that has the spare folders of all mounts.
 	SpareRoot = "_vault-mounts/"
-	// MountMark and the path of a mount are the message of a version that was written through that mount.
-	MountMark = "through the Vault mount "
+)
+
+// The starts of the messages of versions. They are stored formats that other releases read too, so they must not be reworded.
+const (
+	mountMark = "through the Vault mount "
+	// ImportMark starts the message of a version that was imported from Vault.
+	ImportMark = "imported from Vault: "
 )
 
 // SpareFolder returns the folder for the secrets of a mount whose usual names belong to another mount.
@@ -37,17 +42,20 @@ func SpareMount(name string) string {
 	return path + "/"
 }
 
+// MountMessage returns the message of a version that is written through a mount. WrittenThrough reads it.
+func MountMessage(path string) string { return mountMark + path }
+
 // WrittenThrough returns the last mount other than BuiltInMount that the messages of a secret name, or "".
 func WrittenThrough(m *pb.Secret) string {
 	for _, v := range slices.Backward(m.GetStatus().GetVersions()) {
-		if path, marked := strings.CutPrefix(v.GetMessage(), MountMark); marked && strings.HasSuffix(path, "/") {
+		if path, marked := strings.CutPrefix(v.GetMessage(), mountMark); marked && strings.HasSuffix(path, "/") {
 			return path
 		}
 	}
 	return ""
 }
 
-var importMessage = regexp.MustCompile(`^imported from Vault: (.+) \(mount [^ ,]*(?:, version [^()]*)?\)$`)
+var importMessage = regexp.MustCompile(`^` + ImportMark + `(.+) \(mount [^ ,]*(?:, version [^()]*)?\)$`)
 
 // ImportedFrom returns the path in Vault from which the oldest version of a secret was imported, or "".
 func ImportedFrom(m *pb.Secret) string {

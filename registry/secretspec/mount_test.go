@@ -27,7 +27,7 @@ func TestSpareMount_InvertsSpareFolder(t *testing.T) {
 }
 
 func TestClaimedMount(t *testing.T) {
-	const mark, dated = MountMark + "apps/", " (mount kv_1, version 2 of 2026-01-02T03:04:05Z, outdated)"
+	const mark, dated = mountMark + "apps/", " (mount kv_1, version 2 of 2026-01-02T03:04:05Z, outdated)"
 	for _, tt := range []struct {
 		stored, home string
 		messages     []string

@@ -59,7 +59,7 @@ func ExpiresFromTTL(m *pb.Secret, v *pb.SecretVersion) bool {
 	case v.ExpiresFromTtl != nil:
 		return v.GetExpiresFromTtl()
 	}
-	return strings.HasPrefix(v.GetMessage(), "imported from Vault: ") ||
+	return strings.HasPrefix(v.GetMessage(), ImportMark) ||
 		m.GetTtl() != nil && v.GetExpires().AsTime().Equal(v.GetCreated().AsTime().Add(m.GetTtl().AsDuration()))
 }
 

@@ -35,7 +35,7 @@ func (m *Mount) Mark() string {
 	if m.Folder == "" {
 		return ""
 	}
-	return secretspec.MountMark + m.Path
+	return secretspec.MountMessage(m.Path)
 }
 
 // wrote reports whether all that a secret has was written through the mount.

@@ -20,11 +20,13 @@ const (
 	// keptRemovals is the number of removals at which a tenant forgets those that no member offers.
 	keptRemovals = 1024
 
+	// These mark the writes of copies. They are a stored format that other releases read too, so they must not be reworded.
 	copyActor, copyMessage = "federation", "copied from a member"
 	undoMessage            = "undid a copy that conflicts with a concurrent change"
 )
 
 func isCopy(w *record.Writer) bool { return w.Actor == copyActor && w.Message == copyMessage }
+func isUndo(w *record.Writer) bool { return w.Actor == copyActor && w.Message == undoMessage }
 
 // CopyPlacements copies the namespaces and placements that members add to the shared tenants, until
 // ctx ends. Only the leader calls it.

@@ -120,7 +120,7 @@ func (o *offer) readRemoval(r state.Reader) error {
 	}
 	change, changeErr := state.LastChange(r, o.key())
 	versions, err := state.History(r, o.key(), 1)
-	if len(versions) == 1 && change.Writer.Actor == copyActor && change.Writer.Message == undoMessage {
+	if len(versions) == 1 && isUndo(&change.Writer) {
 		o.removed, o.undone = false, versions[0].ModifyRevision
 	}
 	return errors.Join(changeErr, err)
