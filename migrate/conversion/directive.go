@@ -1,6 +1,7 @@
 package conversion
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -46,6 +47,8 @@ type Directive struct {
 
 	// differences has the Difference of the notes that have one.
 	differences map[string]Difference
+	// causes has, for each note, the errors among the arguments of its format.
+	causes []error
 }
 
 // Difference identifies a difference in behaviour for code that treats it specially.
@@ -80,10 +83,10 @@ const maxNotes = 8
 func (d *Directive) Converted() { d.judge(Converted, "") }
 
 // NotNeeded records why the gateway needs no equivalent.
-func (d *Directive) NotNeeded(why string, args ...any) { d.judge(NotNeeded, fmt.Sprintf(why, args...)) }
+func (d *Directive) NotNeeded(why string, args ...any) { d.judgef(NotNeeded, why, args...) }
 
 // Differs records how the gateway behaves differently.
-func (d *Directive) Differs(how string, args ...any) { d.judge(Different, fmt.Sprintf(how, args...)) }
+func (d *Directive) Differs(how string, args ...any) { d.judgef(Different, how, args...) }
 
 // DiffersBy is Differs for a difference that has an identity.
 func (d *Directive) DiffersBy(which Difference, how string) {
@@ -97,14 +100,17 @@ func (d *Directive) DiffersBy(which Difference, how string) {
 // DifferenceOf returns the identity of one of the notes, or 0.
 func (d *Directive) DifferenceOf(note string) Difference { return d.differences[note] }
 
+// Causes returns, for each note that a verdict has added, the errors that it reports, or nil.
+func (d *Directive) Causes() []error { return d.causes }
+
 // Manual records what the user has to do.
 func (d *Directive) Manual(what string, args ...any) {
 	d.NeedsFile = false
-	d.judge(Manual, fmt.Sprintf(what, args...))
+	d.judgef(Manual, what, args...)
 }
 
 // Meanwhile records what happens until the manual step of a directive is done. That is no further step.
-func (d *Directive) Meanwhile(what string, args ...any) { d.judge(Manual, fmt.Sprintf(what, args...)) }
+func (d *Directive) Meanwhile(what string, args ...any) { d.judgef(Manual, what, args...) }
 
 const needsFile = "needs a file"
 
@@ -116,14 +122,24 @@ func (d *Directive) Words() string {
 	return d.Verdict.Words()
 }
 
-func (d *Directive) judge(v Verdict, note string) {
+func (d *Directive) judgef(v Verdict, format string, args ...any) {
+	var causes []error
+	for _, arg := range args {
+		if err, ok := arg.(error); ok {
+			causes = append(causes, err)
+		}
+	}
+	d.judge(v, fmt.Sprintf(format, args...), causes...)
+}
+
+func (d *Directive) judge(v Verdict, note string, causes ...error) {
 	switch now, next := slices.Index(verdicts, d.Verdict), slices.Index(verdicts, v); {
 	case next < now:
 		return
 	case next > now:
-		d.Verdict, d.Notes = v, nil
+		d.Verdict, d.Notes, d.causes = v, nil, nil
 	}
 	if note != "" && len(d.Notes) < maxNotes && !slices.Contains(d.Notes, note) {
-		d.Notes = append(d.Notes, note)
+		d.Notes, d.causes = append(d.Notes, note), append(d.causes, errors.Join(causes...))
 	}
 }

@@ -2,20 +2,32 @@ package haproxy
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
 	"supercluster/migrate/conversion"
 )
 
-// absence is a file that a line names and that does not exist. Its text is part of each note that results from that.
+// maxAbsent bounds the list of files to copy.
+const maxAbsent = 1000
+
+// absence is the error for a file that a line names and that does not exist.
 type absence struct {
+	error
 	file conversion.AbsentFile
-	text string
 }
 
-// lacks records an absent file, and returns the text.
-func (in *includes) lacks(l *line, name, text string) string {
+func (a *absence) Unwrap() error { return a.error }
+
+// lacks turns the error for a file that does not exist into an absence. The first line that names the file decides its kind.
+func (in *includes) lacks(l *line, name string, err error) error {
+	if known := in.absent[err.Error()]; known != nil {
+		return known
+	}
+	if len(in.absent) == maxAbsent {
+		return err
+	}
 	kind := conversion.ListFile
 	switch word := l.word(0); {
 	case word == "bind" && !slices.Contains([]string{optionValue(l.words, "crt-list"), optionValue(l.words, "crt")},
@@ -29,27 +41,20 @@ func (in *includes) lacks(l *line, name, text string) string {
 	}):
 		kind = conversion.ErrorPageFile
 	}
-	if !in.lacked[text] {
-		in.lacked[text], in.absent = true, append(in.absent, absence{conversion.AbsentFile{Path: name, Kind: kind, ImportAgain: true}, text})
-	}
-	return text
+	a := &absence{err, conversion.AbsentFile{Path: name, Kind: kind, ImportAgain: true}}
+	in.absent[err.Error()] = a
+	return a
 }
 
 // listAbsent lists the files to copy, and marks the manual steps that copying them settles.
 func (c *converter) listAbsent(lines []*line, root string) {
-	const most = 1000 // bounds the comparisons for each note
-	absent := c.files.absent[:min(len(c.files.absent), most)]
 	for _, l := range lines {
 		settled := l.Verdict == conversion.Manual
-		for _, note := range l.Notes {
-			at := -1
-			if strings.Contains(note, "--root") {
-				// The first letter of a note can be a capital.
-				at = slices.IndexFunc(absent, func(a absence) bool { return strings.Contains(note, a.text[1:]) })
-			}
-			settled = settled && at >= 0
-			if at >= 0 {
-				c.result.AddAbsent(absent[at].file)
+		for _, cause := range l.Causes() {
+			a, isAbsence := errors.AsType[*absence](cause)
+			settled = settled && isAbsence
+			if isAbsence {
+				c.result.AddAbsent(a.file)
 			}
 		}
 		l.NeedsFile = settled

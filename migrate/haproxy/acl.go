@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -137,7 +136,7 @@ func (c *converter) parseTest(l *line, words []string) *test {
 	}
 	t.values = append(t.values, words...)
 	if len(l.unset) > 0 && t.err == nil {
-		t.err = errors.New(unsetNote(l))
+		t.err = unsetError(l.unset[0])
 	}
 	if t.method == "reg" && t.err == nil {
 		t.err = checkExpressions(t.values)
@@ -159,6 +158,9 @@ func (c *converter) loadValues(t *test, file string, asMap bool) error {
 	return err
 }
 
-func unsetNote(l *line) string {
-	return fmt.Sprintf("the variable %s is not set; import again with --env %[1]s=VALUE", l.unset[0])
+// unsetError is the name of a variable that is not set.
+type unsetError string
+
+func (name unsetError) Error() string {
+	return fmt.Sprintf("the variable %s is not set; import again with --env %[1]s=VALUE", string(name))
 }

@@ -176,7 +176,7 @@ func parseRedirection(args []string) (r redirection, err error) {
 func (c *converter) redirectRule(l *line, args []string, samples bool) *rule {
 	r, err := parseRedirection(args)
 	if err == nil && len(l.unset) > 0 {
-		err = errors.New(unsetNote(l))
+		err = unsetError(l.unset[0])
 	}
 	if err != nil {
 		return closing(err)

@@ -149,8 +149,9 @@ func (c *converter) certificateFiles(l *line, name string) (files []string) {
 		}
 	}
 	if len(files) == 0 {
-		l.Manual("%s", c.files.lacks(l, name, "The certificates in "+name+" cannot be listed. Copy the directory to this "+
-			"machine, or use --root."))
+		l.Manual("%s", c.files.lacks(l, name, reworded{
+			"The certificates in " + name + " cannot be listed. Copy the directory to this machine, or use --root.", nil,
+		}))
 	}
 	return files
 }

@@ -275,7 +275,7 @@ func (w *walk) connectionTerms(k criterion) (terms []match, known bool, err erro
 			value = w.frontend.name
 		} else if name == "env" {
 			if value, known = w.env(value); !known {
-				return nil, true, fmt.Errorf("the variable %s is not set; import again with --env %[1]s=VALUE", k.sample.arg(0))
+				return nil, true, unsetError(k.sample.arg(0))
 			}
 		}
 		accepted, err := k.accepts(value)

@@ -67,9 +67,8 @@ type includes struct {
 	root, directory string
 	room            int
 	texts           map[string]string
-	// absent has the files that do not exist, and lacked their texts.
-	absent []absence
-	lacked map[string]bool
+	// absent has the files that do not exist, by the text of their error.
+	absent map[string]*absence
 }
 
 // locate returns the place of a file on this machine.
@@ -107,7 +106,7 @@ func (in *includes) read(l *line, name string) (string, error) {
 	if err != nil {
 		err = fmt.Errorf("%s cannot be read (%w); copy it to this machine, or use --root", name, conversion.WithoutPath(err))
 		if errors.Is(err, fs.ErrNotExist) {
-			in.lacks(l, name, err.Error())
+			err = in.lacks(l, name, err)
 		}
 		return "", err
 	}

@@ -91,7 +91,7 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 		result: r.result, env: r.env, current: r.lines[0],
 		files: &includes{
 			root: o.Root, directory: filepath.Dir(files[0]), room: maxInput, texts: map[string]string{},
-			lacked: map[string]bool{},
+			absent: map[string]*absence{},
 		},
 		readVariables: map[string]bool{}, changedAtRuntime: map[string]bool{}, initialVariables: map[string]*variable{}, tables: map[string]*line{},
 		checked: map[string]error{}, inListeners: map[*line]bool{}, services: map[serviceKey]*service{}, discovered: map[string]bool{},
@@ -155,7 +155,8 @@ func (p *proxy) excuse() {
 	for _, l := range p.own {
 		if notes := l.Notes; l.Verdict == conversion.Manual {
 			l.Verdict, l.Notes = "", nil
-			l.Differs("No frontend uses the backend. Before you route requests to its service, note: %s", strings.Join(notes, " "))
+			l.Differs("No frontend uses the backend. Before you route requests to its service, note: %s",
+				reworded{strings.Join(notes, " "), errors.Join(l.Causes()...)})
 		}
 	}
 }
@@ -247,9 +248,9 @@ func (c *converter) finishVerdicts(lines []*line) {
 			if l.unquoted && l.Verdict != conversion.NotNeeded {
 				l.Differs("A variable outside double quotes was expanded, as envsubst would. HAProxy does so only in addresses.")
 			}
-		case slices.ContainsFunc(l.Notes, func(note string) bool { return strings.Contains(note, "--env "+l.unset[0]+"=") }):
+		case errors.Is(errors.Join(l.Causes()...), unsetError(l.unset[0])):
 		case l.Verdict != conversion.NotNeeded && !slices.Contains([]string{"log", "maxconn", "timeout", "nameserver"}, l.word(0)):
-			l.Manual("%s.", sentence(errors.New(unsetNote(l))))
+			l.Manual("%s.", sentence(unsetError(l.unset[0])))
 		}
 		offerACME(l)
 		l.hideSecrets()

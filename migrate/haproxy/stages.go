@@ -79,7 +79,7 @@ func (c *converter) ruleOf(p *proxy, l *line, key string, words []string) *rule 
 	}
 	words = words[min(len(words), len(strings.Fields(key))):]
 	if len(l.unset) > 0 {
-		return closing(errors.New(unsetNote(l)))
+		return closing(unsetError(l.unset[0]))
 	}
 	return c.withCases(p, l, words, func(words []string) *rule { return c.actionRule(p, l, key, words) })
 }
@@ -130,7 +130,7 @@ func requiresConnect(f field) bool {
 // switchRule converts `use_backend`. A name can contain samples.
 func (c *converter) switchRule(p *proxy, l *line, name string) *rule {
 	if len(l.unset) > 0 {
-		l.Manual("%s.", sentence(errors.New(unsetNote(l))))
+		l.Manual("%s.", sentence(unsetError(l.unset[0])))
 		return nil
 	}
 	if c.computesBackends = c.computesBackends || strings.Contains(name, "%"); !strings.Contains(name, "%") {

@@ -277,12 +277,21 @@ func (w *walk) shadowed(m match) bool {
 	return slices.ContainsFunc(w.routes[:n], covers) || slices.ContainsFunc(w.routes[max(n, len(w.routes)-shadowWindow):], covers)
 }
 
-// sentence returns the text of an error with a capital letter.
-func sentence(err error) string {
+// reworded is a text for a note, which keeps the error that it reports.
+type reworded struct {
+	text  string
+	cause error
+}
+
+func (r reworded) Error() string { return r.text }
+func (r reworded) Unwrap() error { return r.cause }
+
+// sentence returns an error whose text has a capital letter.
+func sentence(err error) error {
 	text := err.Error()
 	first, _, _ := strings.Cut(text, " ")
 	if strings.ContainsAny(first, "/._`\"") || first == "" {
-		return text
+		return err
 	}
-	return strings.ToUpper(text[:1]) + text[1:]
+	return reworded{strings.ToUpper(text[:1]) + text[1:], err}
 }
