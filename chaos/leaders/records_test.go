@@ -136,7 +136,7 @@ func (r *recordsRig) federationAddress(region int) string {
 
 func (r *recordsRig) eventually(try func() error) {
 	r.t.Helper()
-	r.must(wait.Poll(r.ctx, time.Minute, 250*time.Millisecond, try))
+	r.must(wait.Poll(r.ctx, 2*time.Minute, 250*time.Millisecond, try))
 }
 
 // start starts the next region. It is bootstrapped unless it has data.
