@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	apistatus "supercluster/api/status"
+	"supercluster/internal/base/fault"
 )
 
 // client calls the API of a region.
@@ -36,7 +37,7 @@ func (c *client) call(ctx context.Context, fn func(context.Context, *grpc.Client
 		switch status.Code(err) {
 		case codes.Unavailable, codes.DeadlineExceeded, codes.Aborted, codes.Unknown:
 		case codes.ResourceExhausted:
-			if strings.Contains(err.Error(), "limit") {
+			if !fault.Is(apistatus.FromGRPC(err), fault.Busy) {
 				return err
 			}
 		default:

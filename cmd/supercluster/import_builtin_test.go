@@ -57,7 +57,7 @@ func TestImportBuiltin_CorpusPassesCheck(t *testing.T) {
 				if err := checkImport(r, t.TempDir(), keyPair); err != nil {
 					t.Errorf("%s\n%v", config, err)
 				}
-				if note := envoyOnly.FindString(strings.ReplaceAll(string(r.Report(nil).Markdown()), "require Envoy.", "")); note != "" {
+				if note := envoyOnly.FindString(strings.ReplaceAll(string(r.Report(nil).Markdown()), "(requires Envoy)", "")); note != "" {
 					t.Errorf("%s\nthe report is for Envoy: %s", config, note)
 				}
 			}

@@ -1,9 +1,6 @@
 package conversion
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // SuggestBuiltin ends a note about a directive that only the built-in proxy can honor.
 const SuggestBuiltin = " With --engine builtin, it is converted."
@@ -23,21 +20,19 @@ func (r *Result) EnvoyDefault(how string) {
 	}
 }
 
-// builtinWording rewords the notes that name Envoy, but hold for both engines.
+// builtinWording rewords the notes that name Envoy, but hold for both engines. It also qualifies the advice that a user of
+// `proxy run -f` cannot follow.
 var builtinWording = strings.NewReplacer(
 	"Envoy exports its metrics at /stats/prometheus on its admin port", "The proxy exports its metrics at /metrics on the address of --admin",
 	"`supercluster traffic`, the web UI or Envoy's admin port", "/metrics on the address of --admin",
+	"Lua transform", "Lua transform (requires Envoy)", "`lua`", "`lua` (requires Envoy)", "`ext_proc`", "`ext_proc` (requires Envoy)",
+	"discovery resource", "discovery resource (requires servers)",
 	"uses Envoy's ", "uses its own ", "Envoy's ", "The proxy's ", "from Envoy ", "from the proxy ", "of Envoy ", "of the proxy ", "Envoy ", "The proxy ",
 )
 
-// builtinCaveats qualify the advice that a user of `proxy run -f` cannot follow.
-var builtinCaveats = []struct {
-	advice []string
-	caveat string
-}{
-	{[]string{"`lua`", "Lua transform", "`ext_proc`"}, "Lua and external processors require Envoy."},
-	{[]string{"`supercluster consumer "}, "With `proxy run -f`, write `password_hash` or `plan` into a consumer document instead."},
-	{[]string{"discovery resource"}, "Discovery resources require servers."},
+// ConsumerCaveat follows the advice to run `supercluster consumer`, which a user of `proxy run -f` cannot follow.
+func (r *Result) ConsumerCaveat() string {
+	return r.ByEngine("", " With `proxy run -f`, write `password_hash` or `plan` into a consumer document instead.")
 }
 
 // AdaptNotes rewords the notes of a finished import for its engine.
@@ -48,12 +43,6 @@ func (r *Result) AdaptNotes() {
 	for _, d := range r.Directives {
 		for i, note := range d.Notes {
 			d.Notes[i] = builtinWording.Replace(note)
-		}
-		text := d.Note()
-		for _, c := range builtinCaveats {
-			if slices.ContainsFunc(c.advice, func(advice string) bool { return strings.Contains(text, advice) }) {
-				d.Notes = append(d.Notes, c.caveat)
-			}
 		}
 	}
 }

@@ -241,7 +241,8 @@ func (c *converter) consumerOf(u *user) string {
 		out.PasswordHash = "" // the document removes the password of an earlier import
 	} else if out.GetPasswordHash() == "" || conversion.Check(out) != nil {
 		out.PasswordHash = ""
-		l.Manual("The password cannot be converted to bcrypt. Set it with `supercluster consumer password %s`; until then the user is refused.", out.GetName())
+		l.Manual("The password cannot be converted to bcrypt. Set it with `supercluster consumer password %s`; until then the user is refused.%s",
+			out.GetName(), c.result.ConsumerCaveat())
 	}
 	name := out.GetName()
 	if !c.add(out, l) {

@@ -28,8 +28,8 @@ func TestImport_Builtin(t *testing.T) {
 		{web + "maxconn many", "", "not a number", 1},
 		{web + "option http-buffer-request", "forward_body: spool", "whole body", 0},
 		{"defaults\n mode http\n option http-buffer-request\nlisten a\n bind :1\n no option http-buffer-request\n server a a:1", "", "", 0},
-		{web + "server-template s 3 _http._tcp.a.test", "", "resources require servers", 1},
-		{web + "http-request lua.check", "", "processors require Envoy", 1},
+		{web + "server-template s 3 _http._tcp.a.test", "", "resource (requires servers)", 1},
+		{web + "http-request lua.check", "", "(requires Envoy)", 1},
 	} {
 		result, yaml, manual := mustImport(t, c.config, forBuiltin)
 		notes := ""

@@ -46,7 +46,7 @@ func (r *request) basic(n *node, policy *pb.Access) {
 	policy.Basic = &pb.BasicAuth{Realm: realm[:min(len(realm), 128)]}
 	users := r.usersOf(file)
 	if users.todo != "" {
-		r.unreadable(file, conversion.PasswordFile, file.arg(0), users.todo)
+		r.unreadable(file, conversion.PasswordFile, file.arg(0), users.todo+r.result.ConsumerCaveat())
 	}
 	if len(users.consumers) == 0 && users.plan == "" {
 		return
@@ -97,7 +97,8 @@ func (c *converter) usersOf(n *node) *userFile {
 	case len(f.consumers) == 0 && readable:
 		// Without a rule, the policy would admit the consumers of an earlier import.
 		f.plan = c.result.Name("plan", path.Base(name))
-		n.Differs("The file has no user who can log in. To admit a consumer, run `supercluster consumer set NAME --plan %s`.", f.plan)
+		n.Differs("The file has no user who can log in. To admit a consumer, run `supercluster consumer set NAME --plan %s`.%s",
+			f.plan, c.result.ConsumerCaveat())
 	case len(f.consumers) == 0:
 		f.todo = "No users could be read from the file. Import them with `supercluster consumer import`. Every consumer of the namespace with a password has access."
 		if len(c.passwordFiles) > 1 {

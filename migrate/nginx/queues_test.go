@@ -91,7 +91,7 @@ func TestBuiltin_RepeatedServers(t *testing.T) {
 func TestBuiltin_Gaps(t *testing.T) {
 	r := convertForBuiltin(t, "server { client_max_body_size 0; location / { access_by_lua_file a; sub_filter a b; proxy_pass http://a; } }")
 	r.wantNote("client_max_body_size", conversion.Different, "can buffer 4 GiB")
-	r.wantNote("sub_filter", conversion.Manual, "require Envoy")
+	r.wantNote("sub_filter", conversion.Manual, "(requires Envoy)")
 	if first := documents[*pb.Route](r)[0]; first.GetAnswer().GetStatus() != 403 {
 		t.Errorf("a location with access_by_lua is open: %v", first)
 	}

@@ -137,17 +137,17 @@ var oddInYAML = regexp.MustCompile(`(?:^[ \t-]*|(?:^[ \t-]*|[{\[,] *)(?:[\w.-]+|
 func (s *source) oddCharacter() *Error {
 	if s.language != LanguageYAML {
 		if r, size := utf8.DecodeRuneInString(s.after); size > 0 && describe(r) != "" {
-			return &Error{Line: s.at + 1, Text: describe(r)}
+			return &Error{Line: s.at + 1, Text: describe(r), flaw: oddCharacter}
 		}
 		return nil
 	}
 	if strings.Contains(s.lines[s.at], "\x1b[") {
-		return &Error{Line: s.at + 1, Text: describe('\x1b')}
+		return &Error{Line: s.at + 1, Text: describe('\x1b'), flaw: oddCharacter}
 	}
 	for _, i := range s.suspects() {
 		for _, m := range oddInYAML.FindAllStringSubmatch(s.lines[i], -1) {
 			if text := OddCharacter(m[1]); text != "" {
-				return &Error{Line: i + 1, Text: text}
+				return &Error{Line: i + 1, Text: text, flaw: oddCharacter}
 			}
 		}
 	}
@@ -164,7 +164,7 @@ const noJSONComments = "JSON does not allow comments: remove the comment"
 func (s *source) comment() *Error {
 	if s.language == LanguageJSON {
 		if strings.HasPrefix(s.after, "//") || strings.HasPrefix(s.after, "/*") || strings.HasPrefix(s.after, "#") {
-			return &Error{Line: s.at + 1, Text: noJSONComments}
+			return &Error{Line: s.at + 1, Text: noJSONComments, flaw: commentInJSON}
 		}
 		return nil
 	}
@@ -173,7 +173,7 @@ func (s *source) comment() *Error {
 		first++
 	}
 	if s.language == LanguageYAML && commentLine.MatchString(s.lines[first]) && jsonStart.Match(s.text) {
-		return &Error{Line: first + 1, Text: noJSONComments}
+		return &Error{Line: first + 1, Text: noJSONComments, flaw: commentInJSON}
 	}
 	for _, i := range s.suspects() {
 		if commentLine.MatchString(s.lines[i]) || i == s.at && s.language == LanguageTOML && commentLine.MatchString(s.after) {
@@ -193,8 +193,6 @@ func OddCharacter(text string) string {
 	}
 	return ""
 }
-
-const oddPrefix = "the line contains "
 
 func describe(r rune) string {
 	name, fix := "", "remove it"
@@ -222,5 +220,5 @@ func describe(r rune) string {
 	default:
 		return ""
 	}
-	return fmt.Sprintf("%s%s (%U): %s", oddPrefix, name, r, fix)
+	return fmt.Sprintf("the line contains %s (%U): %s", name, r, fix)
 }

@@ -69,10 +69,10 @@ const notAMap = "a document must be a map of keys and values"
 // misread reports whether YAML takes a flaw of JSON for a part of a value. A comment with # means
 // the same in both.
 func misread(b []byte, wrong *Error) bool {
-	if wrong.Text == noJSONComments {
+	if wrong.flaw == commentInJSON {
 		return !yamlComment.Match(bytes.Split(b, []byte("\n"))[wrong.Line-1])
 	}
-	return strings.HasPrefix(wrong.Text, oddPrefix)
+	return wrong.flaw == oddCharacter
 }
 
 var (

@@ -18,7 +18,16 @@ type Error struct {
 	Text   string
 	// Hint says how to fix it, if Text is the message of a parser.
 	Hint string
+	flaw flaw
 }
+
+// flaw identifies the causes that YAML would read as a part of a value. It is 0 for the others.
+type flaw int
+
+const (
+	oddCharacter flaw = iota + 1
+	commentInJSON
+)
 
 func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Advice()) }
 
