@@ -61,6 +61,9 @@ func header(h dns.MsgHeader, counts ...int) []byte {
 	return out
 }
 
+// optSize is the size of an OPT record without options.
+const optSize = 11
+
 // optRecord returns the OPT record of a message.
 func optRecord(size, rcode uint16, dnssecOK bool, options []byte) []byte {
 	out := []byte{0, 0, byte(dns.TypeOPT), byte(size >> 8), byte(size), byte(rcode >> 4), 0, 0, 0}
@@ -126,7 +129,8 @@ func (q *query) recordsOf(reply *dns.Msg) ([]entry, error) {
 	if len(reply.Data) > 0 && len(reply.Question) == 1 {
 		all := entries(reply.Data)
 		opt := slices.IndexFunc(all[1:], func(e entry) bool { return e.kind == dns.TypeOPT })
-		if all[0].end == dns.MsgHeaderSize+len(q.question) && (opt < 0 || opt == len(all)-2) {
+		asked := reply.Data[dns.MsgHeaderSize:all[0].end] // the records point into it
+		if len(asked) == len(q.question) && bytes.EqualFold(asked, q.question) && (opt < 0 || opt == len(all)-2) {
 			return all[1:], nil
 		}
 	}
@@ -144,5 +148,13 @@ func (q *query) recordsOf(reply *dns.Msg) ([]entry, error) {
 	if err := reply.Pack(); err != nil {
 		return nil, err
 	}
-	return entries(reply.Data)[1:], nil
+	all := entries(reply.Data)
+	for i, rr := range reply.Answer {
+		// Leading labels of one byte are written instead of the pointer, so a dot among them has to be restored.
+		owner := reply.Data[all[i].end:]
+		for at := 0; rr.Header().Name == q.name && owner[at] == 1; at += 2 {
+			owner[at+1] = q.question[at+1]
+		}
+	}
+	return all[1:], nil
 }

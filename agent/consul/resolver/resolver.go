@@ -126,6 +126,9 @@ func (r *Resolver) encode(q *query, reply *dns.Msg, records []entry, source stri
 	if source == FromCache {
 		options = staleAnswer
 	}
+	if dns.MsgHeaderSize+len(q.question)+optSize+len(options) > size {
+		options = nil
+	}
 	if q.UDPSize > 0 {
 		opt = optRecord(maxUDP, reply.Rcode, q.Security, options)
 	}
@@ -249,7 +252,7 @@ func (r *Resolver) followAlias(ctx context.Context, q *query, reply *dns.Msg) {
 	if len(reply.Answer) == 0 || q.kind != dns.TypeA && q.kind != dns.TypeAAAA {
 		return
 	}
-	if alias, ok := reply.Answer[len(reply.Answer)-1].(*dns.CNAME); ok && !r.inDomain(alias.Target) {
+	if alias, ok := reply.Answer[len(reply.Answer)-1].(*dns.CNAME); ok && alias.Target != "" && !r.inDomain(alias.Target) {
 		if found := r.recurse(ctx, dns.NewMsg(alias.Target, q.kind)); found != nil {
 			reply.Answer, reply.Data = append(reply.Answer, found.Answer...), nil
 		}
