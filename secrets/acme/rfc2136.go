@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"net"
 	"slices"
+	"strings"
 
 	"codeberg.org/miekg/dns"
 	"codeberg.org/miekg/dns/dnsutil"
@@ -88,13 +89,17 @@ func exchangeSigned(ctx context.Context, conn net.Conn, m *dns.Msg, settings *pb
 		return nil, err
 	}
 	signer, state := dns.HmacTSIG{Secret: key}, new(dns.TSIGOption)
-	m.Pseudo = []dns.RR{dns.NewTSIG(dnsutil.Fqdn(settings.GetKeyName()), dnsutil.Fqdn(settings.GetAlgorithm()), tsigFudge)}
+	keyName := dnsutil.Fqdn(settings.GetKeyName())
+	m.Pseudo = []dns.RR{dns.NewTSIG(keyName, dnsutil.Fqdn(settings.GetAlgorithm()), tsigFudge)}
 	if err := dns.TSIGSign(m, signer, state); err != nil {
 		return nil, err
 	}
 	resp, _, err := (&dns.Client{Transport: &dns.Transport{ReadTimeout: requestTimeout}}).ExchangeWithConn(ctx, m, conn)
 	if err != nil || dnsutil.IsTSIG(resp) == nil {
 		return resp, err
+	}
+	if !strings.EqualFold(dnsutil.IsTSIG(resp).Hdr.Name, keyName) { // the library does not compare the names
+		return resp, dns.ErrKey
 	}
 	return resp, dns.TSIGVerify(resp, signer, state)
 }
