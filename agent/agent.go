@@ -31,6 +31,7 @@ import (
 	"supercluster/agent/data"
 	"supercluster/agent/render"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/syntax"
 )
 
@@ -225,14 +226,14 @@ func (a *Agent) Run(ctx context.Context, store *data.Store, reread <-chan os.Sig
 	for {
 		renderAt, reloadAt := a.nextRetries()
 		if !first.IsZero() {
-			renderAt = earliest(last.Add(a.debounce.Min), first.Add(a.debounce.Max))
+			renderAt = lifecycle.Earliest(last.Add(a.debounce.Min), first.Add(a.debounce.Max))
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-store.Changed():
 			last = time.Now()
-			first = earliest(first, last)
+			first = lifecycle.Earliest(first, last)
 		case <-certificates.signal:
 			a.scheduleCertificateReloads(certificates)
 			a.runReloads(ctx, a.logReloadFailure)
@@ -252,14 +253,6 @@ func (a *Agent) Run(ctx context.Context, store *data.Store, reread <-chan os.Sig
 			a.runReloads(ctx, a.logReloadFailure)
 		}
 	}
-}
-
-// earliest returns the earlier of two times. The zero time means never.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }
 
 func after(t time.Time) <-chan time.Time {

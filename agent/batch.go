@@ -14,6 +14,7 @@ import (
 	"supercluster/agent/data"
 	"supercluster/agent/render"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 	"supercluster/internal/certs/certdir"
 )
@@ -222,11 +223,11 @@ func (a *Agent) logReloadFailure(r *reload, err error) {
 func (a *Agent) nextRetries() (renderAt, reloadAt time.Time) {
 	for _, f := range a.files {
 		if f.parsed != nil {
-			renderAt = earliest(renderAt, f.failure.retryAt)
+			renderAt = lifecycle.Earliest(renderAt, f.failure.retryAt)
 		}
 	}
 	for _, r := range a.reloads {
-		reloadAt = earliest(reloadAt, r.failure.retryAt)
+		reloadAt = lifecycle.Earliest(reloadAt, r.failure.retryAt)
 	}
 	return renderAt, reloadAt
 }

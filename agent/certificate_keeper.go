@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 	"supercluster/internal/certs/certdir"
 	"supercluster/registry/workload"
@@ -210,7 +211,7 @@ func (k *keeper) due(p *pair, delay time.Duration) time.Time {
 	case k.switchAt.IsZero():
 		k.switchAt = now.Add(retry.Jitter(delay))
 	}
-	return earliest(p.RenewAt, k.switchAt)
+	return lifecycle.Earliest(p.RenewAt, k.switchAt)
 }
 
 // follow fetches the roots, and writes them.

@@ -51,8 +51,6 @@ type Config struct {
 	Tenants []string
 	// Addr is the UDP and TCP address to listen on, host:port. Port 0 selects a free port.
 	Addr string
-	// NameServers are the addresses of ns.<domain>; default the address in Addr, unless that is unspecified.
-	NameServers []netip.Addr
 	// TTL of the records, at most 1 h. With the default 0, clients do not cache them. For a response that may change soon
 	// the TTL is at most 1 s: one from a region that is not up, or with unhealthy endpoints.
 	TTL time.Duration
@@ -215,9 +213,6 @@ func newZones(first string, aliases []string) ([]zone, error) {
 }
 
 func (s *Server) nameServers() []netip.Addr {
-	if len(s.cfg.NameServers) > 0 {
-		return s.cfg.NameServers
-	}
 	at, err := netip.ParseAddrPort(s.listener.Addr().String())
 	if err != nil || at.Addr().IsUnspecified() {
 		return nil

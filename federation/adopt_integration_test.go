@@ -39,7 +39,7 @@ func TestAdopt_NeedsTheRight(t *testing.T) {
 			return c.has(b, config("app0"), "old") && c.has(b, config("app999"), "old")
 		})
 		w.until(time.Minute, "the late write is listed", func() bool {
-			all, _, _ := b.fed().Adopter().Superseded(defaultSpace, "")
+			all, _, _ := b.fed().Adopter().Superseded(defaultSpace, "", 0, false)
 			return len(all) == 1 && string(all[0].Kept.Value) == "late" && string(all[0].Current.Value) == "old"
 		})
 	})
@@ -53,7 +53,7 @@ func TestAdopt_TwoAtOnce(t *testing.T) {
 		c.adopts(c, time.Minute, "")
 		c.put(config("app0"), "of gamma")
 		c.adopts(b, time.Minute, "")
-		if all, _, err := c.fed().Adopter().Superseded(defaultSpace, ""); len(all) != 1 || !c.has(b, config("app0"), "old") {
+		if all, _, err := c.fed().Adopter().Superseded(defaultSpace, "", 0, false); len(all) != 1 || !c.has(b, config("app0"), "old") {
 			w.t.Errorf("set aside: %+v, %v", all, err)
 		}
 	})

@@ -123,10 +123,9 @@ type (
 	// Tenant is a tenant of this region, Hidden the number of records that a change of homes hides.
 	Tenant = placement.Tenant
 	Hidden = placement.Hidden
-	// Watched is what a watch selects, Progress the replication progress of a region, ChannelProgress that of one channel.
-	Watched         = progress.Watched
-	Progress        = progress.Region
-	ChannelProgress = progress.Channel
+	// Watched is what a watch selects, Progress the replication progress of a region.
+	Watched  = progress.Watched
+	Progress = progress.Region
 	// Home is the region that a record belongs to.
 	Home = peering.Home
 )

@@ -36,8 +36,7 @@ type ForwardedCall struct {
 	Request     []byte // encoded request
 	TraceParent string // W3C trace context; empty without one
 	// Tenant is the number of the tenant that the request is about: of the origin's tenant there, of the linked tenant at the home.
-	Tenant  uint32
-	Timeout time.Duration // how much longer the client waits; 0 if unknown
+	Tenant uint32
 	// Groups are the single sign-on groups of the caller in the origin.
 	Groups []string
 	// Scope, if set, replaces Role and limits the call to the linked tenant or to one of its namespaces.
@@ -193,7 +192,7 @@ func (f *Federation) answerForward(ctx context.Context, from [16]byte, payload [
 	}
 	return f.cfg.Forward(ctx, &ForwardedCall{
 		Origin: from, OriginName: f.peers.Name(from), RuleName: f.peers.RuleName(from), Principal: m.GetPrincipal(), Role: m.GetRole(), RequestID: m.GetRequestId(),
-		Method: m.GetMethod(), Request: m.GetRequest(), TraceParent: m.GetTraceParent(), Tenant: tenant, Timeout: timeout,
+		Method: m.GetMethod(), Request: m.GetRequest(), TraceParent: m.GetTraceParent(), Tenant: tenant,
 		Groups: m.GetGroups(), Scope: m.GetScope(),
 	})
 }

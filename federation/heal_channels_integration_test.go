@@ -257,7 +257,7 @@ func TestRestored_AudienceOfALostChannelReturns(t *testing.T) {
 		a.put(instance("web/1"), "new")
 		w.isolate(a, false)
 		w.until(time.Minute, "gamma has set it aside", func() bool {
-			all, _, err := c.fed().Adopter().Superseded(defaultSpace, "")
+			all, _, err := c.fed().Adopter().Superseded(defaultSpace, "", 0, false)
 			return err == nil && slices.ContainsFunc(all, func(s adoption.Superseded) bool { return string(s.Kept.Value) == "last" })
 		})
 		w.until(time.Minute, "beta follows", func() bool { return b.has(a, instance("web/1"), "new") && b.behind(a) == "" })

@@ -114,7 +114,7 @@ func (s *site) acceptsLoss() {
 // listsSuperseded checks the superseded records, as sorted NAME=VALUE pairs.
 func (s *site) listsSuperseded(want ...string) {
 	s.w.t.Helper()
-	all, _, err := s.fed().Adopter().Superseded(defaultSpace, "")
+	all, _, err := s.fed().Adopter().Superseded(defaultSpace, "", 0, false)
 	var got []string
 	for _, one := range all {
 		got = append(got, fmt.Sprintf("%s=%s", one.Kept.Key.Name, one.Kept.Value))

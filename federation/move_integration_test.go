@@ -277,7 +277,7 @@ func TestTakeOver_FromTheNewestCopy(t *testing.T) {
 		w.until(time.Minute, "the lost changes are listed", func() bool { return b.superseded() == "app=late revoked=deleted" && a.superseded() == b.superseded() })
 		a.awaitHome("eu/", b)
 		w.wantWritable("app", "beta")
-		if all, _, _ := b.fed().Adopter().Superseded(defaultSpace, ""); len(all) != 1 {
+		if all, _, _ := b.fed().Adopter().Superseded(defaultSpace, "", 0, false); len(all) != 1 {
 			t.Errorf("a client that knows no deletions gets %+v", all)
 		}
 	})

@@ -108,7 +108,7 @@ func (s *site) awaitHome(name string, home *site) {
 }
 
 func (s *site) superseded() string {
-	all, _, err := s.fed().Adopter().SupersededChanges(defaultSpace, "", 0, true)
+	all, _, err := s.fed().Adopter().Superseded(defaultSpace, "", 0, true)
 	s.w.ends(err, "")
 	var out []string
 	for _, one := range all {

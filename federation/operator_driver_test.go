@@ -279,7 +279,7 @@ func (d *worldDriver) Observe(region string, services []string) (operator.State,
 	if err := d.observeGaps(s, services, &out); err != nil {
 		return out, err
 	}
-	superseded, _, err := s.fed().Adopter().SupersededChanges(defaultSpace, "", 0, true)
+	superseded, _, err := s.fed().Adopter().Superseded(defaultSpace, "", 0, true)
 	for i := range superseded {
 		kept, deny := &superseded[i].Kept, &pb.Intention{}
 		one := operator.Record{Name: kept.Key.Name, Value: string(kept.Value)}

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/internal/base/election"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 	"supercluster/internal/security/redact/redacturl"
 	"supercluster/region/record"
@@ -76,10 +77,7 @@ func (w *writer) add(ts ...transition) {
 }
 
 func (w *writer) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(w.wake)
 }
 
 // forget drops the queued transition of a check. A write in flight is not retried.

@@ -125,7 +125,7 @@ func TestRate_FloodOfKeys(t *testing.T) {
 		ann.mu.Lock()
 		defer ann.mu.Unlock()
 		for k := range 2 * maxRuleKeys {
-			s.counterOf(ann.table, key{byte(k), byte(k >> 8), byte(k >> 16)}).bucket.Take(&rate, s.now(), 1, 0)
+			s.counterOf(ann.table, key{byte(k), byte(k >> 8), byte(k >> 16)}).bucket.Overdraw(&rate, s.now(), 1, 0, 0)
 		}
 		if n := len(ann.counters); n != maxRuleKeys || s.keys.Load() != maxRuleKeys || ann.counters[ann.key] == nil {
 			t.Errorf("%d keys, and ann's is %v", n, ann.counters[ann.key])

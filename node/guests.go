@@ -19,7 +19,7 @@ func newProxyDependencies(e env, peers *federation.Federation) feature {
 	publish := func(ctx context.Context) {
 		for failing := false; lifecycle.Sleep(ctx, interval); {
 			v := e.live.View()
-			if !hasPeers(v) {
+			if !v.HasOtherRegions() {
 				continue
 			}
 			err := peers.PublishSelfContained(ctx, v)
@@ -41,15 +41,6 @@ func newRemovalWatch(peers *federation.Federation) feature {
 		return feature{}
 	}
 	return task("removal watch", peers.WatchRemoval)
-}
-
-func hasPeers(v *registry.View) bool {
-	for r := range v.Regions() {
-		if !r.IsLocal() {
-			return true
-		}
-	}
-	return false
 }
 
 // HasCopy implements guests.Copies.

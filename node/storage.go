@@ -61,8 +61,6 @@ func newStorage(p *process, later *late) (env, feature) {
 	}
 }
 
-func (e env) featureLevel() uint32 { return e.region.Status().FeatureLevel }
-
 func (e env) policy() *rbac.Policy { return e.live.View().Policy() }
 
 // synced reports whether the view holds what the region had when this node joined it.

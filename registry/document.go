@@ -66,7 +66,7 @@ func CompareDocuments(a, b record.Kind) int {
 			return 0
 		case d != nil && d.judges():
 			return 1
-		case isTraffic(k) || k == record.KindConsumer || k == record.KindIntention:
+		case IsTrafficKind(k) || k == record.KindConsumer || k == record.KindIntention:
 			return 2
 		default:
 			return 3

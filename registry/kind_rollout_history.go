@@ -20,7 +20,7 @@ type Version struct {
 
 // RolloutKeyOf returns the key under which the candidates of a record are stored. Only traffic policies have one.
 func RolloutKeyOf(key record.Key) (record.Key, bool) {
-	if !isTraffic(key.Kind) {
+	if !IsTrafficKind(key.Kind) {
 		return record.Key{}, false
 	}
 	return rolloutKey(key), true

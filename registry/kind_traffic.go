@@ -211,16 +211,13 @@ func onlyOne(v *View, kind record.Kind, in NamespaceKey, m TrafficPolicy) error 
 
 // TrafficKinds lists the kinds of traffic policies.
 func TrafficKinds() []record.Kind {
-	return slices.DeleteFunc(record.Kinds(), func(k record.Kind) bool { return !isTraffic(k) })
+	return slices.DeleteFunc(record.Kinds(), func(k record.Kind) bool { return !IsTrafficKind(k) })
 }
-
-// IsTrafficKind reports whether a kind is a kind of traffic policies.
-func IsTrafficKind(k record.Kind) bool { return isTraffic(k) }
 
 // IsForTenant reports whether a record is a policy for the whole tenant, in its stored version or in
 // the candidate of its rollout.
 func (v *View) IsForTenant(ref Ref) bool {
-	if ref.Namespace != DefaultNamespace || !isTraffic(ref.Kind) {
+	if ref.Namespace != DefaultNamespace || !IsTrafficKind(ref.Kind) {
 		return false
 	}
 	whole := ForTenant(ref.Tenant)
@@ -231,7 +228,8 @@ func (v *View) IsForTenant(ref Ref) bool {
 	return ok && r.Candidate.Target == whole
 }
 
-func isTraffic(k record.Kind) bool {
+// IsTrafficKind reports whether a kind is a kind of traffic policies.
+func IsTrafficKind(k record.Kind) bool {
 	d := KindOf(k).Document
 	if d == nil {
 		return false

@@ -318,7 +318,7 @@ func DeleteResourceOp(v *View, ref Ref, expect uint64, w Write) (record.Op, erro
 	}
 	compare, otherwise := expecting(key, expect)
 	then := []record.TxnOp{remove(key)}
-	if isTraffic(ref.Kind) {
+	if IsTrafficKind(ref.Kind) {
 		then = append(then, remove(rolloutKey(key)))
 	}
 	if ref.Kind == record.KindSecret {
@@ -328,7 +328,7 @@ func DeleteResourceOp(v *View, ref Ref, expect uint64, w Write) (record.Op, erro
 		then = append(then, removeRange(SecretValues(key)))
 	}
 	op := w.txn(key.Tenant, record.ShardData, compare, then, otherwise)
-	if isTraffic(ref.Kind) {
+	if IsTrafficKind(ref.Kind) {
 		err = protectPending(v, op.Txn, ref, key, Condition{ExpectRevision: expect, AtOnce: true}, false)
 	}
 	return op, err

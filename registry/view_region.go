@@ -158,6 +158,16 @@ func (v *View) IsLocalRegion(name string) bool {
 // Regions lists the regions that the view knows: this one, then the peers by alias. It omits groups.
 func (v *View) Regions() iter.Seq[*RegionView] { return slices.Values(v.regions.places) }
 
+// HasOtherRegions reports whether the view knows a region besides the local one.
+func (v *View) HasOtherRegions() bool {
+	for r := range v.Regions() {
+		if !r.IsLocal() {
+			return true
+		}
+	}
+	return false
+}
+
 // RegionNamed finds a region by its id in hex, its name, or one of its aliases, in this order. A name that several regions have stands
 // for none of them, but in a region that has it itself for that one. As long as the records of regions stay as they are, every view
 // gives the same pointer. It does not find groups; HomeNamed does.

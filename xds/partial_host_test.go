@@ -47,7 +47,7 @@ func TestPartialHost_IsShared(t *testing.T) {
 
 // At most maxPartialHosts are kept for a host, and the next build waits three times as long as the last one took.
 func TestPartialHost_IsBounded(t *testing.T) {
-	w, err := resources.NewHostWriter(ir.RoleEdge, "default")
+	w, err := resources.Dialect{}.HostWriter(ir.RoleEdge, "default")
 	if err != nil {
 		t.Fatal(err)
 	}

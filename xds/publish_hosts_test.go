@@ -15,7 +15,7 @@ import (
 
 // Proxies keep the last version of a host that cannot be built, which may lack its protection.
 func TestHosts_OneThatCannotBeBuiltFailsClosed(t *testing.T) {
-	w, err := resources.NewHostWriter(ir.RoleEdge, "default")
+	w, err := resources.Dialect{}.HostWriter(ir.RoleEdge, "default")
 	if err != nil {
 		t.Fatal(err)
 	}

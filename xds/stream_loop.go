@@ -12,6 +12,7 @@ import (
 
 	"supercluster/federation/outdated"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/stack"
 	"supercluster/registry/access"
 	"supercluster/xds/resources"
@@ -119,7 +120,7 @@ func (st *stream) pump(s *session) error {
 	var expired <-chan time.Time
 	for {
 		st.followNamespaces(s)
-		reread := earliest(earliest(s.reread(time.Now()), s.rebind(time.Now())), st.renewIdentity(s, time.Now()))
+		reread := lifecycle.Earliest(lifecycle.Earliest(s.reread(time.Now()), s.rebind(time.Now())), st.renewIdentity(s, time.Now()))
 		again, err := st.flush(s)
 		if err != nil {
 			return err

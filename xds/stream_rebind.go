@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/internal/base/lifecycle"
 	"supercluster/xds/resources"
 )
 
@@ -27,7 +28,7 @@ func (s *session) rebind(now time.Time) (next time.Time) {
 		switch at := r.at.Add(s.limits.Retry); {
 		case !e.exists || !listeners.wants(e) || !listeners.rejects(e) || !isBindFailure(r.text):
 		case now.Before(at):
-			next = earliest(next, at)
+			next = lifecycle.Earliest(next, at)
 		default:
 			listeners.force(e)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/internal/base/lifecycle"
 	"supercluster/xds/resources"
 )
 
@@ -131,7 +132,7 @@ func (s *session) reread(now time.Time) (next time.Time) {
 	if all {
 		s.readAt = now
 	}
-	return earliest(next, s.slots.reread(now, s.readAt, all))
+	return lifecycle.Earliest(next, s.slots.reread(now, s.readAt, all))
 }
 
 // stillMissing reports whether a client rejects a secret again for the reason of the last time.

@@ -10,6 +10,7 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/proxyless"
@@ -78,10 +79,7 @@ func newSession(p *publisher, a *audience, c *client, delta bool, limits *Limits
 
 // wake tells the handler's goroutine that there may be something to send.
 func (s *session) wake() {
-	select {
-	case s.signal <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(s.signal)
 }
 
 // anyDue reports whether there may be something to send. After most acknowledgements there is nothing.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/internal/base/lifecycle"
 	"supercluster/xds/resources"
 )
 
@@ -232,19 +233,11 @@ func (set *slotSet) expire(now time.Time, retry time.Duration) (next time.Time, 
 		switch at := r.at.Add(retry); {
 		case r.retry:
 		case now.Before(at):
-			next = earliest(next, at)
+			next = lifecycle.Earliest(next, at)
 		default:
 			r.retry, due = true, true
 			set.rejected[name] = r
 		}
 	}
 	return next, due
-}
-
-// earliest returns the earlier of two times, where zero is never.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }

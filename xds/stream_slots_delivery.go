@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/xds/resources"
 )
 
@@ -186,11 +187,11 @@ func (st *slotStream) reread(now, readAt time.Time, all bool) (next time.Time) {
 	s := st.owner
 	for _, set := range st.sets {
 		at, due := set.expire(now, s.limits.Retry)
-		next, st.owner.slotsUnsettled = earliest(next, at), st.owner.slotsUnsettled || due
+		next, st.owner.slotsUnsettled = lifecycle.Earliest(next, at), st.owner.slotsUnsettled || due
 		for n, e := range st.entries(set.listener) {
 			if resources.HasFiles(e.name) {
 				set.slots[n].stale, st.owner.slotsUnsettled = set.slots[n].stale || all, st.owner.slotsUnsettled || all
-				next = earliest(next, readAt.Add(s.limits.Reread))
+				next = lifecycle.Earliest(next, readAt.Add(s.limits.Reread))
 			}
 		}
 	}

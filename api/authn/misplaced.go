@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/redact"
 	"supercluster/registry/rbac"
 )
 
@@ -30,13 +31,13 @@ func CheckURL(u *url.URL) error {
 		WithHint("send it in the header `Authorization: Bearer TOKEN`, and replace this token, because URLs are often logged")
 }
 
-func hasCredential(text string) bool { return rbac.ContainsToken(text) || rbac.ContainsJWT(text) }
+func hasCredential(text string) bool { return rbac.ContainsToken(text) || redact.ContainsJWT(text) }
 
 // CheckWrite keeps tokens out of the store. It redacts them in the message of a write, and rejects a
 // request with one in any other text field. It does not inspect config values, which are opaque.
 func CheckWrite(request proto.Message) error {
 	if write, ok := request.(interface{ GetOptions() *pb.WriteOptions }); ok && write.GetOptions() != nil {
-		write.GetOptions().Message = rbac.RedactAll(write.GetOptions().GetMessage())
+		write.GetOptions().Message = redact.All(write.GetOptions().GetMessage())
 	}
 	switch r := request.(type) {
 	case *pb.RevokeTokenRequest: // the handler explains how to revoke a token by its accessor

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/redact"
 	"supercluster/registry/rbac"
 )
 
@@ -60,7 +61,7 @@ func TestCheckWrite(t *testing.T) {
 		}
 	}
 	request := &pb.DeleteConfigRequest{Name: "a", Options: &pb.WriteOptions{Message: "with " + token}}
-	if err := CheckWrite(request); err != nil || request.GetOptions().GetMessage() != "with "+rbac.Redact(token) {
+	if err := CheckWrite(request); err != nil || request.GetOptions().GetMessage() != "with "+redact.Tokens(token) {
 		t.Errorf("message %q, error %v", request.GetOptions().GetMessage(), err)
 	}
 }

@@ -46,7 +46,6 @@ type Config struct {
 	// Servers returns the servers of this region.
 	Servers func() []wire.Server
 	Version string
-	Dev     bool
 	Mesh    mesh.Parts
 	// DNS, if set, gets the data of Consul's names, and answers the queries of agents.
 	DNS *dns.Server
@@ -111,14 +110,7 @@ func (a *API) InRegion(p *access.Principal, region *registry.RegionView) *access
 }
 
 // AnonymousToken returns the token that stands in for a missing credential, or "" if it has no permissions.
-func AnonymousToken(v *registry.View) string {
-	if acl.IsAnonymous(v.Policy().Lookup(acl.AnonymousSecret)) {
-		return acl.AnonymousSecret
-	}
-	return ""
-}
-
-// AnonymousToken is the function of that name for a token that may be in the group.
+// The token may be in the group.
 func (a *API) AnonymousToken() string {
 	if t, _ := a.logins.WithSecret(acl.AnonymousSecret); acl.IsAnonymous(t.Token) { // authentication reports the error
 		return acl.AnonymousSecret

@@ -22,7 +22,7 @@ func (a *API) addKeys(cfg Config, plan txn.Catalog) error {
 	if err != nil {
 		return err
 	}
-	keys := kv.EndpointsWithListPolicy(cfg.Keys, func(ns registry.NamespaceKey) bool { return acl.HasKeyListPolicy(cfg.Logins, ns) })
+	keys := kv.Endpoints(cfg.Keys, func(ns registry.NamespaceKey) bool { return acl.HasKeyListPolicy(cfg.Logins, ns) })
 	regional := slices.Concat(keys, sessions.Endpoints(), txn.Endpoints(txn.Config{Core: cfg.Core, Keys: cfg.Keys, Catalog: plan}))
 	events := event.Endpoints(event.Config{Keys: cfg.Keys, Views: cfg.Views, Node: cfg.Node})
 	for _, e := range append(endpoint.Forwarded(regional), events...) {

@@ -1,8 +1,6 @@
 package core
 
 import (
-	"context"
-
 	"supercluster/audit"
 	"supercluster/registry/access"
 )
@@ -14,8 +12,6 @@ type Auditor interface {
 	Record(e *audit.Entry)
 	// Flush waits until the recorded entries are in the file.
 	Flush()
-	// RecordSync adds an entry and waits until it is on disk.
-	RecordSync(ctx context.Context, e *audit.Entry) error
 }
 
 // NoAudit is the Auditor of a node whose audit log is disabled.
@@ -26,9 +22,6 @@ func (NoAudit) Record(*audit.Entry) {}
 
 // Flush does nothing.
 func (NoAudit) Flush() {}
-
-// RecordSync does nothing.
-func (NoAudit) RecordSync(context.Context, *audit.Entry) error { return nil }
 
 // HomeTenant returns the tenant that the caller's credential is bound to, or "" if there is none.
 func (c *Caller) HomeTenant() string {

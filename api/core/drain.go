@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -54,10 +55,7 @@ func (d *drains) own(k registry.InstanceKey, until time.Time) {
 }
 
 func (d *drains) wake() {
-	select {
-	case d.wakeup <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(d.wakeup)
 }
 
 // due returns the time at which this node removes an instance.

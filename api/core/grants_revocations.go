@@ -21,19 +21,9 @@ const (
 	publishPoll   = 10 * time.Millisecond
 )
 
-// peersRemember reports whether this region tells peers about its revocations.
-func (g *Grants) peersRemember(v *registry.View) bool {
-	for region := range v.Regions() {
-		if !region.IsLocal() {
-			return true
-		}
-	}
-	return false
-}
-
 // noteRevocations makes the peers remember the tokens that a transaction revokes.
 func (g *Grants) noteRevocations(v *registry.View, txn *record.Txn) {
-	if !g.peersRemember(v) || len(txn.Then) >= record.MaxOps {
+	if !v.HasOtherRegions() || len(txn.Then) >= record.MaxOps {
 		return
 	}
 	if revoked := revocations.In(v.Policy(), txn, time.Now()); revoked.Len() > 0 {
@@ -48,7 +38,7 @@ func (g *Grants) noteRevocations(v *registry.View, txn *record.Txn) {
 func (g *Grants) awaitPublished(ctx context.Context, t *pb.StoredToken) {
 	ctx, cancel := context.WithTimeout(ctx, publishWithin)
 	defer cancel()
-	for again := g.peersRemember(g.writes.cfg.Views.View()); again; {
+	for again := g.writes.cfg.Views.View().HasOtherRegions(); again; {
 		self, known := g.writes.cfg.Views.View().RegionAt(record.ScopeRegion)
 		again = known && !revocations.Lists(self.Region.GetSetup(), t) && lifecycle.Sleep(ctx, publishPoll)
 	}

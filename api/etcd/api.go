@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"go.opentelemetry.io/otel/metric"
-
 	"supercluster/api/core"
 	"supercluster/api/etcd/snapshotfile"
 	"supercluster/api/keyspace"
@@ -37,7 +35,6 @@ type Config struct {
 	// Stopping is closed when the node begins to stop.
 	Stopping <-chan struct{}
 	Log      *slog.Logger
-	Meter    metric.Meter
 }
 
 // API is the etcd API of a node.

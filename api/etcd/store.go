@@ -56,10 +56,7 @@ func (api *API) latestIn(space keyspace.Space) *etcdserverpb.ResponseHeader {
 	return s.latest()
 }
 
-// Latest is the header of a response at this node's revision of the region's own store.
-func (api *API) Latest() *etcdserverpb.ResponseHeader { return api.own.latest() }
-
-// LatestFor is Latest for the store of a call's namespace, for the services of other packages.
+// LatestFor returns the header of a response at this node's revision of the store of a call's namespace.
 func (api *API) LatestFor(ctx context.Context) *etcdserverpb.ResponseHeader {
 	return api.latestIn(api.space(ctx))
 }

@@ -10,13 +10,13 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/keyspace"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/redact"
 	"supercluster/region/record"
-	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
 )
 
 // quote returns a key as an error shows it.
-func quote(key string) string { return valid.Quote(rbac.RedactAll(key)) }
+func quote(key string) string { return valid.Quote(redact.All(key)) }
 
 // conditional is a request for one write.
 type conditional interface {

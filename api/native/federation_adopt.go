@@ -139,7 +139,7 @@ func (a adoptionService) supersededPage(space adoption.Space, req *pb.ListSupers
 	if req.GetRegionalData() {
 		resp.Data, resp.Total, err = a.api.cfg.Adopter.SupersededData(space, req.GetPrefix(), before)
 	} else {
-		all, resp.Total, err = a.api.cfg.Adopter.SupersededChanges(space, req.GetPrefix(), before, req.GetDeletions())
+		all, resp.Total, err = a.api.cfg.Adopter.Superseded(space, req.GetPrefix(), before, req.GetDeletions())
 	}
 	if err != nil {
 		return nil, nil, err

@@ -8,6 +8,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/peering"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -47,7 +48,7 @@ func (p *preview) link(ctx context.Context, req *pb.LinkTenantRequest, askLeader
 	if err != nil {
 		return nil, err
 	}
-	remote, resolved := uidOf(req.GetRemote())
+	remote, resolved := peering.ParseID(req.GetRemote())
 	if !resolved && p.api.cfg.Views.View().Policy().Lowers(tenant.ID, hex.EncodeToString(region[:]), req.GetAccess()) {
 		// A peer that is unreachable or compromised must not be able to prevent this.
 		if remote, resolved, err = fed.Linked(region, tenant.ID); err != nil {
@@ -106,7 +107,7 @@ func remoteTenant(ctx context.Context, fed Federation, region [16]byte, req *pb.
 	}
 	var names []string
 	for _, t := range list.GetTenants() {
-		if uid, ok := uidOf(t.GetUid()); ok && t.GetName() == req.GetRemote() {
+		if uid, ok := peering.ParseID(t.GetUid()); ok && t.GetName() == req.GetRemote() {
 			return uid, nil
 		}
 		names = append(names, t.GetName())
@@ -209,7 +210,7 @@ func (f federationService) placeOf(ctx context.Context, message, tenant, namespa
 			return place{}, err
 		}
 		stored, _ := v.Tenant(k.Tenant)
-		uid, ok := uidOf(stored.GetUid())
+		uid, ok := peering.ParseID(stored.GetUid())
 		if !ok {
 			return place{}, fault.New(fault.Unsupported, "tenant %q has no global ID that other regions can refer to", k.Tenant)
 		}
@@ -239,22 +240,13 @@ func (f federationService) regionNamed(ctx context.Context, field, name string) 
 // settleRegion waits, within bounds, until this node knows a region, or does not any more: whoever changed that through
 // this node finds it so.
 func (f federationService) settleRegion(ctx context.Context, id string, known bool) {
-	region, ok := uidOf(id)
+	region, ok := peering.ParseID(id)
 	if !ok {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, core.SettleTimeout)
 	defer cancel()
 	_ = f.api.cfg.Federation.AwaitRegion(ctx, region, known) // it is so all the same: only this node does not show it yet
-}
-
-// uidOf reads the 16-byte id of a tenant or region.
-func uidOf(text string) (id [16]byte, ok bool) {
-	b, err := hex.DecodeString(text)
-	if err != nil || len(b) != len(id) {
-		return id, false
-	}
-	return [16]byte(b), true
 }
 
 func idText(id [16]byte) string { return hex.EncodeToString(id[:]) }

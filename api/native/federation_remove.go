@@ -10,6 +10,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/peering"
 	"supercluster/federation/removal"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
@@ -23,7 +24,7 @@ func (f federationService) RemovePeerEverywhere(
 ) (*pb.RemovePeerEverywhereResponse, error) {
 	admin, complete := f.api.cfg.Federation.(federation.Admin)
 	name := req.GetRegion()
-	if id, isID := uidOf(name); isID && complete && core.CallFrom(ctx).Forwarded() {
+	if id, isID := peering.ParseID(name); isID && complete && core.CallFrom(ctx).Forwarded() {
 		name = admin.Name(id) // for roles and the audit log
 	}
 	c, _, err := f.begin(ctx, access.Request{Verb: access.VerbDelete, Kind: access.KindRegion, Name: name})

@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/inventory"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/redact"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -124,7 +125,7 @@ func (r rbacService) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest
 
 func (r rbacService) revoke(ctx context.Context, req *pb.RevokeTokenRequest) (*pb.RevokeTokenResponse, error) {
 	c, name := core.CallFrom(ctx).Caller, req.GetName()
-	if rbac.Redact(name) != name {
+	if redact.Tokens(name) != name {
 		return nil, fault.Field("name", "must be the name or the accessor of a token, not its secret").
 			WithHint("the accessor is the 16 characters after %s", rbac.TokenPrefix)
 	}

@@ -14,9 +14,9 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/internal/visitor"
 	"supercluster/federation/failover"
+	"supercluster/internal/security/redact"
 	"supercluster/registry"
 	"supercluster/registry/access"
-	"supercluster/registry/rbac"
 )
 
 // call is the state of one call in the chain.
@@ -94,7 +94,7 @@ const maxRequestID = 64
 
 // cleanRequestID gives the id if it may go into logs and headers, else "".
 func cleanRequestID(id string) string {
-	if id == "" || len(id) > maxRequestID || rbac.RedactAll(id) != id {
+	if id == "" || len(id) > maxRequestID || redact.All(id) != id {
 		return ""
 	}
 	for i := range len(id) {
@@ -193,7 +193,7 @@ func (s *Server) startSpan(ctx context.Context, c *call) (context.Context, trace
 		carrier = mdCarrier(md)
 	}
 	ctx = propagation.TraceContext{}.Extract(ctx, carrier)
-	if state := carrier.Get("tracestate"); rbac.RedactAll(state) != state { // it is exported with each span
+	if state := carrier.Get("tracestate"); redact.All(state) != state { // it is exported with each span
 		ctx = trace.ContextWithRemoteSpanContext(ctx, trace.SpanContextFromContext(ctx).WithTraceState(trace.TraceState{}))
 	}
 	return s.cfg.Tracer.Start(ctx, c.row.fullName, trace.WithSpanKind(trace.SpanKindServer))

@@ -43,7 +43,7 @@ func (s *Server) createConsul() (err error) {
 		Core: s.core, Keys: s.keys, Region: store, Views: cfg.Views, Follower: cfg.Views,
 		RegionName: cfg.RegionName, Node: cfg.Node, Log: s.log, Meter: cfg.Meter,
 		Servers: func() []wire.Server { return consul.Servers(cfg.RegionName, cfg.Region.Nodes()) },
-		Version: cfg.Version, Dev: cfg.Dev, Mesh: cfg.Mesh, DNS: cfg.DNS, Reach: cfg.Reach, ReachChanged: cfg.ReachChanged, Metrics: cfg.Metrics,
+		Version: cfg.Version, Mesh: cfg.Mesh, DNS: cfg.DNS, Reach: cfg.Reach, ReachChanged: cfg.ReachChanged, Metrics: cfg.Metrics,
 		DeadNodeTimeout: cfg.Limits.DeadNodeTimeout, Logins: s.logins,
 	}); err != nil {
 		return err

@@ -45,7 +45,7 @@ func (s *Server) createEtcd() (err error) {
 	e.methodTable, e.stopping = newMethodTable(), make(chan struct{})
 	store, _ := s.cfg.Region.(etcd.Region)
 	if e.api, err = etcd.New(etcd.Config{
-		Core: s.core, Region: store, Views: s.cfg.Views, Keys: s.keys, Stopping: e.stopping, Log: s.log, Meter: s.cfg.Meter,
+		Core: s.core, Region: store, Views: s.cfg.Views, Keys: s.keys, Stopping: e.stopping, Log: s.log,
 		ExportUsers: func(ctx context.Context, file *snapshotfile.File) error { return e.auth.Export(ctx, file) },
 	}); err != nil {
 		return err

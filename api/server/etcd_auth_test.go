@@ -30,6 +30,7 @@ import (
 	"supercluster/api/etcd/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/internal/security/redact"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
@@ -205,7 +206,7 @@ func (w *authWorld) apiTokens(t *testing.T) {
 	must(one.Put(ctx, "shared", "of the shop"))
 	for token, want := range map[string]int64{w.tokens["one"]: 1, w.tokens["two"]: 0, w.tokens["admin"]: 0, "shop/prod/" + w.tokens["admin"]: 1} {
 		if resp, err := w.etcdAs(t, token).Get(ctx, "shared"); err != nil || resp.Count != want {
-			t.Errorf("%s: %v, %v", rbac.Redact(token), resp, err)
+			t.Errorf("%s: %v, %v", redact.Tokens(token), resp, err)
 		}
 	}
 	failsWith(t, rpctypes.ErrPermissionDenied)(w.login(t, "rival/prod/x", w.tokens["one"]))

@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/federation"
+	"supercluster/federation/progress"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -126,7 +127,8 @@ func (a ages) Ages() func(region [16]byte) (time.Duration, bool) {
 // Standing says that everything up to revision 640 is here.
 func (a ages) Progress(federation.Watched) (all []federation.Progress, at record.Positions, err error) {
 	for region, age := range a {
-		all = append(all, federation.Progress{Region: region, Incarnation: 3, Revision: 640, Heard: time.Now().Add(-age), Channels: []federation.ChannelProgress{
+		heard := time.Now().Add(-age)
+		all = append(all, federation.Progress{Region: region, Incarnation: 3, Revision: 640, Heard: heard, Channels: []progress.Channel{
 			{Class: "endpoints", Name: "all", Incarnation: 3, Sequence: 12},
 		}})
 	}

@@ -303,7 +303,7 @@ func (s *Server) createAPIs() (err error) {
 	})
 	s.logins.Register(logins.Vault, vault.Compile)
 	s.inventories = map[string]inventory.Source{
-		inventory.Vault: vault.InventoryOf(s.logins, s.enginesOf), inventory.Consul: consul.Inventory(s.logins),
+		inventory.Vault: vault.Inventory(s.logins, s.enginesOf), inventory.Consul: consul.Inventory(s.logins),
 	}
 	cfg.Principal = withGrants(cfg.Principal, s.logins)
 	s.peers = s.newPeerCallers()

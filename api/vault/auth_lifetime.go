@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"supercluster/api/authn"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry/rbac"
 )
 
@@ -51,26 +52,18 @@ func (c *authCall) expiry(d *tokenDetails, created, now time.Time, increment lif
 func deadlineOf(all *rbac.Policy, t *rbac.Token) (deadline time.Time) {
 	for ; t != nil; t = all.Parent(t) {
 		if d, err := decodeDetails[tokenDetails](t); err != nil || !d.Renewable { // a token of the native API has no details
-			deadline = earliest(deadline, expiryOf(t))
+			deadline = lifecycle.Earliest(deadline, expiryOf(t))
 		} else if d.ExplicitMaxTTL > 0 {
-			deadline = earliest(deadline, t.GetCreated().AsTime().Add(d.ExplicitMaxTTL.duration()))
+			deadline = lifecycle.Earliest(deadline, t.GetCreated().AsTime().Add(d.ExplicitMaxTTL.duration()))
 		}
 	}
 	return deadline
 }
 
-// earliest returns the first of two expiries, of which the zero time is none.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
 // within limits the expiry of a child to the deadline of its parent, which may be nil. A parent that can be renewed
 // does not limit it: the child ends when the parent does. asked is set if the request has named a lifetime.
 func (c *authCall) within(expires time.Time, all *rbac.Policy, parent *rbac.Token, asked bool) time.Time {
-	limited := earliest(expires, deadlineOf(all, parent))
+	limited := lifecycle.Earliest(expires, deadlineOf(all, parent))
 	if asked && expires.Sub(limited) >= time.Second {
 		c.warnOnce("The TTL is capped, because a parent of the token cannot be renewed beyond %s.", limited.UTC().Format(time.RFC3339))
 	}

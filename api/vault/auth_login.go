@@ -15,8 +15,8 @@ import (
 	"supercluster/api/status"
 	"supercluster/api/vault/vaultpolicy"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/redact"
 	"supercluster/registry/access"
-	"supercluster/registry/rbac"
 )
 
 // maxLoginBody limits the body of a request without a token.
@@ -165,9 +165,9 @@ func (c *authCall) loginWithJWT(m *loginMethod, body params) (resp response, err
 	case name == "":
 		return response{}, invalid("missing role")
 	case role == nil && m.JWT != nil:
-		return response{}, invalid("role %.64q could not be found", rbac.RedactAll(name))
+		return response{}, invalid("role %.64q could not be found", redact.All(name))
 	case role == nil:
-		return response{}, invalid("invalid role name %.64q", rbac.RedactAll(name))
+		return response{}, invalid("invalid role name %.64q", redact.All(name))
 	case jwt == "":
 		return response{}, invalid("missing jwt")
 	}

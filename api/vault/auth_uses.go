@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry/rbac"
 )
 
@@ -62,7 +63,8 @@ func countUse(draft *logins.Draft, accessor string) error {
 	}
 	_, err = draft.ReplaceToken(t, func(stored *pb.StoredToken) {
 		if d.Uses--; d.Uses == 0 {
-			d.Uses, d.Renewable, stored.Expires = usedUp, false, timestamppb.New(earliest(time.Now().Add(lastRequestTime), expiryOf(t)))
+			d.Uses, d.Renewable = usedUp, false
+			stored.Expires = timestamppb.New(lifecycle.Earliest(time.Now().Add(lastRequestTime), expiryOf(t)))
 		}
 		stored.Grant.Details = d.encode()
 	})

@@ -20,13 +20,8 @@ import (
 	"supercluster/registry/rbac"
 )
 
-// Inventory returns the tokens, mounts, login methods, roles and policies for the native API. engines may be nil.
-func Inventory(service *logins.Service, engines *vaultengines.Engines) inventory.Source {
-	return InventoryOf(service, func(registry.NamespaceKey) (*vaultengines.Engines, error) { return engines, nil })
-}
-
-// InventoryOf is Inventory with the function Handler.EnginesOf.
-func InventoryOf(service *logins.Service, engines func(registry.NamespaceKey) (*vaultengines.Engines, error)) inventory.Source {
+// Inventory returns the tokens, mounts, login methods, roles and policies for the native API. engines is Handler.EnginesOf.
+func Inventory(service *logins.Service, engines func(registry.NamespaceKey) (*vaultengines.Engines, error)) inventory.Source {
 	return source{service, engines}
 }
 

@@ -42,7 +42,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 			mesh.Command(a), mesh.IntentionCommand(a),
 			callout.WAFCommand(a), callout.AuthCommand(a),
 		},
-		Resources: append(resource.KindCommandsWith(a, federation.PreviewPlacements), resource.ApplyCommand(a)),
+		Resources: append(resource.KindCommands(a, federation.PreviewPlacements), resource.ApplyCommand(a)),
 		Config: []*cobra.Command{
 			resource.ConfigCommand(a), featureflags.Command(a), secrets.Command(a), resource.SchemaCommand(a), resource.TxnCommand(a), webhooks.Command(a),
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),

@@ -100,19 +100,9 @@ type Superseded struct {
 	Current *record.Record
 }
 
-// Superseded returns the first of the records with a prefix that this region and others have set aside, and the number of all.
-func (a *Adopter) Superseded(in Space, prefix string) (all []Superseded, total uint64, err error) {
-	return a.SupersededAfter(in, prefix, 0)
-}
-
-// SupersededAfter is Superseded without the first skip records.
-func (a *Adopter) SupersededAfter(in Space, prefix string, skip uint64) (all []Superseded, total uint64, err error) {
-	return a.SupersededChanges(in, prefix, skip, false)
-}
-
-// SupersededChanges is SupersededAfter, and can include the deletions that a takeover has undone. In those,
-// Kept.Deleted is set.
-func (a *Adopter) SupersededChanges(in Space, prefix string, skip uint64, deletions bool) (all []Superseded, total uint64, err error) {
+// Superseded returns the records with a prefix that this region and others have set aside, from the one after the first skip,
+// and the number of all. It can include the deletions that a takeover has undone. In those, Kept.Deleted is set.
+func (a *Adopter) Superseded(in Space, prefix string, skip uint64, deletions bool) (all []Superseded, total uint64, err error) {
 	// A former home lists the changes that this region has already set aside for it.
 	type change struct {
 		region  string

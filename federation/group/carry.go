@@ -111,16 +111,9 @@ func (j job) pass(ctx context.Context) error {
 	case err == nil:
 		return j.report(ctx, stepFinished, "")
 	case ctx.Err() == nil && (kind == fault.Conflict || kind == fault.Corrupt || kind == fault.Unsupported || kind == fault.Invalid):
-		return j.report(ctx, stepFailed, fmt.Sprintf("in region %s: %s", j.host.name(j.host.self), textOf(err)))
+		return j.report(ctx, stepFailed, fmt.Sprintf("in region %s: %s", j.host.name(j.host.self), fault.TextOf(err)))
 	}
-	return errors.Join(err, j.report(ctx, j.step, ": "+textOf(err)))
-}
-
-func textOf(err error) string {
-	if f, ok := fault.As(err); ok {
-		return f.Text()
-	}
-	return err.Error()
+	return errors.Join(err, j.report(ctx, j.step, ": "+fault.TextOf(err)))
 }
 
 func (j job) copyAll(ctx context.Context) error {

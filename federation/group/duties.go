@@ -241,7 +241,7 @@ func (c *change) holdEverywhere(ctx context.Context) (revision uint64, err error
 func (a report) explain(err error, region string) error {
 	switch {
 	case fault.Is(err, fault.Unsupported):
-		return fault.New(fault.Unsupported, "region %s rejects the group: %s", region, textOf(err)).
+		return fault.New(fault.Unsupported, "region %s rejects the group: %s", region, fault.TextOf(err)).
 			WithHint("finish the upgrade of all regions that share the tenant")
 	case fault.Is(err, fault.Busy):
 		return err

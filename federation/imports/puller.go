@@ -55,10 +55,7 @@ func (p *puller) offer(m *feed.Message, size int) error {
 		return fault.New(fault.Denied, "region %s exceeded its flow control credit", p.all.peers.Name(p.u.Peer.ID))
 	}
 	p.queue, p.bytes, p.due = append(p.queue, m), p.bytes+size, time.Time{}
-	select {
-	case p.arrive <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(p.arrive)
 	return nil
 }
 

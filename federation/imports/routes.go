@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -132,10 +133,7 @@ func (r *routes) urge(name feed.ChannelID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c := r.of(name).claim; c != nil {
-		select {
-		case c.urged <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(c.urged)
 	}
 }
 

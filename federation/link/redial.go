@@ -12,6 +12,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 )
 
@@ -169,19 +170,12 @@ func (l *Link) Run(ctx context.Context) error {
 
 // Retry ends the pause before the next attempt, if there is one. Call it when something changed that may have made the last
 // attempt fail.
-func (l *Link) Retry() { wake(l.retry) }
+func (l *Link) Retry() { lifecycle.Wake(l.retry) }
 
 // Redial dials immediately; call it when the peer has become reachable again. It ends a pause, and cancels and repeats an
 // attempt in progress, because QUIC doubles the interval at which it retransmits its first packets. Do not call it
 // repeatedly: an attempt takes several round trips.
-func (l *Link) Redial() { wake(l.redial) }
-
-func wake(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (l *Link) Redial() { lifecycle.Wake(l.redial) }
 
 // dialAny tries each address once, beginning with the one that worked last. If all fail, it returns the first permanent
 // error, or else the last one, so that a timeout at one server does not hide a refusal by another.

@@ -14,7 +14,7 @@ import (
 	"supercluster/registry"
 )
 
-// ParseID parses the id of a region: 32 hex digits.
+// ParseID parses the id of a region or tenant: 32 hex digits.
 func ParseID(text string) (id [16]byte, ok bool) {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(id) {

@@ -14,10 +14,10 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/federation/transfer"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/redact"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/access"
-	"supercluster/registry/rbac"
 )
 
 // maxAttempts bounds how often the new home plans a call again because one of its records has just changed.
@@ -136,7 +136,7 @@ func (m *Mover) record(ctx context.Context, c adoption.DataCall, call transfer.M
 		e.Outcome = fault.KindOf(err).String()
 	}
 	for _, id := range changed {
-		e.Kind, e.Names = id.Kind.Name(), append(e.Names, rbac.RedactAll(keyaudit.Name(&access.Request{Kind: id.Kind, Name: id.Name})))
+		e.Kind, e.Names = id.Kind.Name(), append(e.Names, redact.All(keyaudit.Name(&access.Request{Kind: id.Kind, Name: id.Name})))
 	}
 	e.Names = slices.Compact(e.Names) // the versions of a secret have its name
 	m.cfg.Audit.Record(e)

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/vault/vaultengines"
+	"supercluster/internal/security/redact"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
 )
@@ -234,5 +235,5 @@ func (m *merging) show(id ID) string {
 	} else if sort, name, ok := strings.Cut(index, "-name/"); ok && isConsul && id.Kind == record.KindSetting {
 		text = fmt.Sprintf("Consul %s %q", sort, name)
 	}
-	return rbac.RedactAll(text)
+	return redact.All(text)
 }

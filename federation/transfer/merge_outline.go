@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/redact"
 	"supercluster/region/record"
 	"supercluster/region/state"
-	"supercluster/registry/rbac"
 )
 
 // This file compares the settings of two namespaces, so that a merge weakens neither.
@@ -156,7 +156,7 @@ func (o *Outline) obstacle(from *Outline, here, there string) string {
 	for _, pair := range [][2]*Outline{{o, from}, {from, o}} {
 		for _, name := range pair[0].Policies {
 			if _, found := slices.BinarySearch(pair[1].Undefined, name); found {
-				return fmt.Sprintf("only one region stores the Vault policy %q, but tokens or roles of the other name it", rbac.RedactAll(name))
+				return fmt.Sprintf("only one region stores the Vault policy %q, but tokens or roles of the other name it", redact.All(name))
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/redact"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
@@ -77,7 +78,7 @@ func (s Store) Prove(ctx context.Context) error {
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	return fault.New(fault.Corrupt, "%s", rbac.RedactAll(all[0]))
+	return fault.New(fault.Corrupt, "%s", redact.All(all[0]))
 }
 
 // prove fails unless the receiver now serves the items of a call.
@@ -143,7 +144,7 @@ func (s *Space) prove(ctx context.Context, id ID, want *Item) error {
 	case kind == fault.NotFound, kind == fault.Conflict, kind == fault.Invalid: // a repetition would not help
 		kind = fault.Corrupt
 	}
-	return fault.Wrap(kind, err, "the destination cannot serve %s: %s", rbac.RedactAll(describe(id)), f.Message).
+	return fault.Wrap(kind, err, "the destination cannot serve %s: %s", redact.All(describe(id)), f.Message).
 		WithHint("the source keeps its data; run `supercluster doctor` in both regions, and repair or delete that record")
 }
 

@@ -9,9 +9,9 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/vault/vaultengines"
 	"supercluster/federation/adoption"
+	"supercluster/internal/security/redact"
 	"supercluster/region/record"
 	"supercluster/region/state"
-	"supercluster/registry/rbac"
 )
 
 // This file lists the data that another store serves as superseded, so that an operator learns of it.
@@ -35,9 +35,9 @@ func (s *Space) subject(id ID) (kind, name string) {
 		if name != "" {
 			return kind, name
 		}
-		return kind, rbac.RedactAll(id.Name)
+		return kind, redact.All(id.Name)
 	}
-	return adoption.DataObject, rbac.RedactAll(strings.TrimPrefix(id.Name, loginSettings))
+	return adoption.DataObject, redact.All(strings.TrimPrefix(id.Name, loginSettings))
 }
 
 // SetAside lists the data that a backup has brought back, unless the store that serves the namespace has it too. Keys are kept with
@@ -89,7 +89,7 @@ func (m *merging) listCopies(ctx context.Context) error {
 func (m *merging) entryOf(id ID) *pb.SupersededData {
 	kind, name := m.subject(id)
 	if kind == adoption.DataObject {
-		name = rbac.RedactAll(m.nameOf(id))
+		name = redact.All(m.nameOf(id))
 	}
 	return &pb.SupersededData{Kind: kind, Name: []byte(name), Copy: true}
 }

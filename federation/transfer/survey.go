@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/vault/vaultengines"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/redact"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/rbac"
@@ -146,7 +147,7 @@ func (s *Space) CheckLeases() error {
 			text = "session " + l.Session
 		}
 		if l.Owner != "" {
-			text += fmt.Sprintf(" of %q", rbac.RedactAll(l.Owner))
+			text += fmt.Sprintf(" of %q", redact.All(l.Owner))
 		}
 		named = append(named, text)
 	}

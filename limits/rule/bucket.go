@@ -23,13 +23,8 @@ func (b *Bucket) Set(r *Rule, now time.Duration, level float64) {
 	b.used, b.at = max(0, float64(r.Burst)-level), now
 }
 
-// Take takes need tokens or none, and with them up to lease more.
-func (b *Bucket) Take(r *Rule, now time.Duration, need, lease uint32) (granted bool, leased uint32) {
-	return b.Overdraw(r, now, need, lease, 0)
-}
-
-// Overdraw is like Take, but need may leave the level as far as overdraft below zero. The request must then wait
-// until the level would be zero again.
+// Overdraw takes need tokens or none, and with them up to lease more. need may leave the level as far as overdraft
+// below zero. The request must then wait until the level would be zero again.
 func (b *Bucket) Overdraw(r *Rule, now time.Duration, need, lease uint32, overdraft float64) (granted bool, leased uint32) {
 	left := b.Level(r, now) - float64(need)
 	if left < -overdraft {

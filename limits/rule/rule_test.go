@@ -46,7 +46,7 @@ func TestBucket_Property(t *testing.T) {
 		for range 50 {
 			now += time.Duration(rapid.Int64Range(0, int64(r.Per)).Draw(t, "wait"))
 			need := rapid.Uint32Range(1, r.Burst).Draw(t, "need")
-			if ok, leased := b.Take(&r, now, need, rapid.Uint32().Draw(t, "lease")); ok {
+			if ok, leased := b.Overdraw(&r, now, need, rapid.Uint32().Draw(t, "lease"), 0); ok {
 				given += float64(need + leased)
 			} else if wait := b.Until(&r, now, need); wait == 0 || wait < r.Per && b.Level(&r, now+wait+time.Microsecond) < float64(need)-1e-3 {
 				t.Fatalf("%d tokens are not there after %v", need, wait)

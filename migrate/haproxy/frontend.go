@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 )
 
@@ -149,7 +150,7 @@ func (w *walk) trustScheme() {
 func (w *walk) connectionRules(start state) (lists [][]*rule) {
 	for _, l := range w.listeners {
 		if err := conversion.Check(w.gatewayOf(l)); err != nil && w.http {
-			l.closed = cmp.Or(l.closed, errors.New("the gateway rejects the listener: "+faultText(err)))
+			l.closed = cmp.Or(l.closed, errors.New("the gateway rejects the listener: "+fault.TextOf(err)))
 			l.Clients, l.TrustedNetworks, l.ClientIpHeader = nil, nil, ""
 		}
 		if l.closed != nil {

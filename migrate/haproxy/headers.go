@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 )
 
@@ -346,7 +347,7 @@ func checkTransform(t *pb.Transform) error {
 	t.Name, t.Target = "check", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE, Name: "check"}
 	defer func() { t.Name, t.Target = "", nil }()
 	if err := conversion.Check(t); err != nil {
-		return fmt.Errorf("the gateway rejects the result: %s", faultText(err))
+		return fmt.Errorf("the gateway rejects the result: %s", fault.TextOf(err))
 	}
 	return nil
 }

@@ -166,7 +166,7 @@ func (c *converter) addGateway() {
 	var from []*line
 	for _, l := range c.bound {
 		if err := conversion.Check(c.gatewayOf(appended(accepted, l)...)); err != nil {
-			l.line.Manual("The gateway rejects the listener: %s. Add it by hand.", faultText(err))
+			l.line.Manual("The gateway rejects the listener: %s. Add it by hand.", fault.TextOf(err))
 			continue
 		}
 		accepted, from = append(accepted, l), append(from, l.line)
@@ -182,18 +182,12 @@ func (c *converter) addGateway() {
 func (c *converter) add(m proto.Message, from ...*line) bool {
 	sources := directivesOf(from...)
 	if err := conversion.Check(m); err != nil {
-		append(sources, c.current.Directive)[0].Manual("The gateway rejects the result: %s. Correct the line and import again.", faultText(err))
+		append(sources, c.current.Directive)[0].Manual("The gateway rejects the result: %s. Correct the line and import again.",
+			fault.TextOf(err))
 		return false
 	}
 	c.result.Add(m, sources...)
 	return true
-}
-
-func faultText(err error) string {
-	if e, ok := fault.As(err); ok {
-		return e.Text()
-	}
-	return err.Error()
 }
 
 const hintSplit = "import its frontends separately, or shorten its lists"

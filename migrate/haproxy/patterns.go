@@ -14,6 +14,7 @@ import (
 
 	"go4.org/netipx"
 
+	"supercluster/internal/base/fault"
 	"supercluster/registry/valid"
 )
 
@@ -208,7 +209,7 @@ func literalOf(expression string) (string, bool) {
 func checkExpressions(values []string) error {
 	for _, value := range values {
 		if err := valid.Regexp("the expression", value); err != nil {
-			return fmt.Errorf("%s; rewrite it in RE2 syntax", faultText(err))
+			return fmt.Errorf("%s; rewrite it in RE2 syntax", fault.TextOf(err))
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 )
 
@@ -46,7 +47,7 @@ func (r *route) check() error {
 		if err != nil && kind != compressPart && kind != cachePart {
 			return err
 		} else if err != nil {
-			p.from[len(p.from)-1].Manual("The gateway rejects the result: %s. Add the setting to a transform.", faultText(err))
+			p.from[len(p.from)-1].Manual("The gateway rejects the result: %s. Add the setting to a transform.", fault.TextOf(err))
 			r.parts[kind] = part{}
 		}
 	}

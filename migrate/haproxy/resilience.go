@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 
 	"google.golang.org/protobuf/proto"
@@ -30,7 +31,7 @@ func (r *resilience) merge(settings *pb.Resilience, from ...*line) {
 	proto.Merge(merged, settings)
 	merged.Name, merged.Target = "check", target(pb.TargetKind_TARGET_KIND_SERVICE, "check")
 	if err := conversion.Check(merged); err != nil {
-		from[0].Manual("The gateway rejects the result: %s. Add the setting to the service's resilience policy.", faultText(err))
+		from[0].Manual("The gateway rejects the result: %s. Add the setting to the service's resilience policy.", fault.TextOf(err))
 		return
 	}
 	for _, l := range from {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
@@ -130,7 +131,7 @@ func (w *walk) documentsOf(r *route, later []string) []*pb.Route {
 		}
 		w.written -= len(all)
 		culprit := cmp.Or(append(r.from, nil)[max(0, len(r.from)-1)], w.listeners[0].line)
-		culprit.Manual("The gateway rejects the result: %s. Until you write the route by hand, its requests receive 403.", faultText(err))
+		culprit.Manual("The gateway rejects the result: %s. Until you write the route by hand, its requests receive 403.", fault.TextOf(err))
 		switch m := r.match; {
 		case !r.closed:
 			*r = *closedRoute(m, r.from)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lazy"
 	"supercluster/migrate/conversion"
 )
@@ -108,7 +109,8 @@ func (c *converter) connectTo(out *pb.Service, host string, servers []*server) (
 	if first != nil {
 		checked := proto.CloneOf(first)
 		if checked.Name = "check"; conversion.Check(checked) != nil {
-			kept[0].line.Manual("The gateway rejects the TLS settings: %s. Correct the service's `tls`.", faultText(conversion.Check(checked)))
+			kept[0].line.Manual("The gateway rejects the TLS settings: %s. Correct the service's `tls`.",
+				fault.TextOf(conversion.Check(checked)))
 			first.Tls = &pb.BackendTLS{}
 		}
 		proto.Merge(out, first)

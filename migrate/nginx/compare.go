@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/lazy"
+	"supercluster/migrate/conversion"
 )
 
 // A comparison is a test of a value: against a regular expression, or for equality with one of some texts.
@@ -198,7 +199,7 @@ func (c *converter) forkURI(w condition, n *node, p *pattern, t comparison) []br
 // forkQuery tests $args.
 func (c *converter) forkQuery(w condition, p *pattern, t comparison) []branch {
 	// In the first alternative, the match starts with the query, so `^` holds. In the second, it never does.
-	all := tokens(t.source())
+	all := conversion.Tokens(t.source())
 	atStart := strings.Join(slices.DeleteFunc(slices.Clone(all), func(token string) bool { return token == "^" }), "")
 	source := `^[^?]*\?(?:(?:` + atStart + ")|.+(?:" + t.source() + "))"
 	if !slices.Contains(all, "^") {

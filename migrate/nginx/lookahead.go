@@ -6,6 +6,8 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+
+	"supercluster/migrate/conversion"
 )
 
 // groupEnd returns the index of the token that closes the group at all[start], or -1.
@@ -30,7 +32,7 @@ func withoutLookahead(source string) (included, excluded string) {
 	if !strings.Contains(source, "(?!") {
 		return source, ""
 	}
-	all := tokens(source)
+	all := conversion.Tokens(source)
 	start := slices.Index(all, "(?!")
 	if start < 0 || scan(source, false).alternates {
 		return source, ""
@@ -79,7 +81,7 @@ func withoutFinalLookaheads(source string) string {
 		return source
 	}
 	var b strings.Builder
-	all := tokens(source)
+	all := conversion.Tokens(source)
 	for i := 0; i < len(all); i++ {
 		if all[i] != "(?!" {
 			b.WriteString(all[i])
@@ -148,7 +150,7 @@ func noneOf(words []string) string {
 // widen returns an RE2 expression that matches at least what an expression of PCRE does, or "".
 func widen(source string) string {
 	var b strings.Builder
-	all := tokens(source)
+	all := conversion.Tokens(source)
 	for i := 0; i < len(all); i++ {
 		switch t := all[i]; {
 		case t == "(?!" || t == "(?=" || t == "(?<!" || t == "(?<=":

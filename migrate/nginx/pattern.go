@@ -83,9 +83,9 @@ func (c *converter) translate(key patternKey) (*pattern, error) {
 		if e, ok := errors.AsType[*syntax.Error](err); ok {
 			err = errors.New(e.Code.String())
 		}
-		if slices.ContainsFunc(tokens(source), func(t string) bool { return t == "(?<=" || t == "(?<!" }) {
+		if slices.ContainsFunc(conversion.Tokens(source), func(t string) bool { return t == "(?<=" || t == "(?<!" }) {
 			err = errors.New("it has a lookbehind")
-		} else if slices.ContainsFunc(tokens(source), func(t string) bool { return t == "(?=" || t == "(?!" }) {
+		} else if slices.ContainsFunc(conversion.Tokens(source), func(t string) bool { return t == "(?=" || t == "(?!" }) {
 			err = errors.New("it has a lookahead")
 		}
 		return nil, fmt.Errorf("it is not RE2: %w", err)
@@ -233,14 +233,12 @@ type scanned struct {
 	alternates bool // it has a `|` outside all groups
 }
 
-func tokens(source string) []string { return conversion.Tokens(source) }
-
 func opensGroup(t string) bool { return t[0] == '(' && !strings.HasSuffix(t, ")") }
 
 func scan(source string, encode bool) scanned {
 	s, depth := scanned{names: []string{""}}, 0
 	var b strings.Builder
-	all := tokens(source)
+	all := conversion.Tokens(source)
 	for i, t := range all {
 		switch {
 		case opensGroup(t):

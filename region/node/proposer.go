@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 )
@@ -182,10 +183,7 @@ func (p *proposer) awaitOlder(a attempt) {
 	go func() {
 		if r, ok := a.await(ended, nil); ok {
 			older <- r
-			select {
-			case wake <- struct{}{}:
-			default:
-			}
+			lifecycle.Wake(wake)
 		}
 	}()
 }

@@ -100,10 +100,7 @@ func (r *reads) join(deadline time.Time) (*readBatch, error) {
 	}
 	if r.next == nil {
 		r.next = &readBatch{done: make(chan struct{})}
-		select {
-		case r.begin <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(r.begin)
 	}
 	if deadline.After(r.next.deadline) {
 		r.next.deadline = deadline

@@ -1,6 +1,10 @@
 package wire
 
-import "slices"
+import (
+	"slices"
+
+	"supercluster/internal/base/lifecycle"
+)
 
 // A member is alive as soon as it connects, which can be long before it has loaded its state. So liveness requests and
 // their responses also say whether the sender takes work.
@@ -10,10 +14,7 @@ const flagWorking = 1
 func (w *Wire) SetWorking(working bool) {
 	w.working.Store(working)
 	for _, l := range w.peers.Load().links {
-		select {
-		case l.pingNow <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(l.pingNow)
 	}
 }
 

@@ -67,9 +67,6 @@ func (q Request) Lookup(subject string) (string, bool) {
 	return value, present
 }
 
-// Holds reports whether a request meets the condition.
-func (c Condition) Holds(q Request) bool { return c.holds(q) }
-
 func (c *Condition) holds(q Subjects) bool {
 	if c.Op == All || c.Op == Any || c.Op == None {
 		for n := range c.Parts {

@@ -165,11 +165,12 @@ func TestRequests(t *testing.T) {
 		allow, deny := requests([]*pb.HTTPRule{tt.rule}, true), requests([]*pb.HTTPRule{tt.rule}, false)
 		plain, other := strings.Fields(tt.plain), strings.Fields(tt.other)
 		for _, value := range slices.Concat(plain, strings.Fields(tt.ambiguous), other) {
-			if q := (Request{tt.subject: value}); allow.Holds(q) != slices.Contains(plain, value) || deny.Holds(q) == slices.Contains(other, value) {
-				t.Errorf("%v, %q: an allow matches: %v, a deny matches: %v", tt.rule, value, allow.Holds(q), deny.Holds(q))
+			q := Request{tt.subject: value}
+			if allow.holds(q) != slices.Contains(plain, value) || deny.holds(q) == slices.Contains(other, value) {
+				t.Errorf("%v, %q: an allow matches: %v, a deny matches: %v", tt.rule, value, allow.holds(q), deny.holds(q))
 			}
 		}
-		if allow.Holds(nil) {
+		if allow.holds(Request(nil)) {
 			t.Errorf("%v allows a request without %s", tt.rule, tt.subject)
 		}
 	}

@@ -1,10 +1,6 @@
 package rbac
 
-import (
-	"strings"
-
-	"supercluster/internal/security/redact"
-)
+import "strings"
 
 // ContainsToken reports whether a text contains an API token, or at least half of the secret of one.
 func ContainsToken(text string) bool {
@@ -20,9 +16,3 @@ func ContainsToken(text string) bool {
 		}
 	}
 }
-
-// ContainsJWT reports whether a text contains a JWT.
-func ContainsJWT(text string) bool { return redact.ContainsJWT(text) }
-
-// RedactAll is Redact that also removes JWTs.
-func RedactAll(text string) string { return redact.All(text) }

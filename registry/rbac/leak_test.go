@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"supercluster/internal/security/redact"
 )
 
 // Whatever surrounds a credential, it is found and removed, and the surrounding text is not.
@@ -21,13 +23,13 @@ func TestRedactAll_AnyContext(t *testing.T) {
 			filler += fragments[random.IntN(len(fragments))]
 		}
 		filler = " " + filler
-		if ContainsToken(filler) || ContainsJWT(filler) || RedactAll(filler) != filler {
+		if ContainsToken(filler) || redact.ContainsJWT(filler) || redact.All(filler) != filler {
 			t.Fatalf("%q is taken for a credential", filler)
 		}
 		text := filler + token[:len(token)-random.IntN(30)] + filler + jwt + filler
 		want := filler + token[:secretStart] + "[redacted]" + filler + "[redacted]" + filler
-		if got := RedactAll(text); got != want || !ContainsToken(text) || !ContainsJWT(text) {
-			t.Fatalf("RedactAll(%q) = %q, want %q", text, got, want)
+		if got := redact.All(text); got != want || !ContainsToken(text) || !redact.ContainsJWT(text) {
+			t.Fatalf("redact.All(%q) = %q, want %q", text, got, want)
 		}
 	}
 	if name := TokenPrefix + strings.Repeat("a", accessorLength) + "_v2"; ContainsToken(name) {

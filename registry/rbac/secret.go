@@ -69,7 +69,3 @@ func Hash(token string) [sha256.Size]byte {
 	var buffer [tokenLength]byte // avoids an allocation for each call
 	return sha256.Sum256(append(buffer[:0], token...))
 }
-
-// Redact removes the secret from every token in a text, including truncated ones. It keeps the
-// accessors.
-func Redact(text string) string { return redact.Tokens(text) }

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/internal/security/redact"
 )
 
 func randomToken(r *rand.Rand) string {
@@ -34,7 +36,7 @@ func TestToken_Property(t *testing.T) {
 		cut := secretStart + 1 + r.IntN(len(token)-secretStart)
 		text := "sct_ sct_x " + token + `"` + token + token[:cut]
 		public := token[:secretStart] + "[redacted]"
-		if got, want := Redact(text), "sct_ sct_x "+public+`"`+public+public; got != want {
+		if got, want := redact.Tokens(text), "sct_ sct_x "+public+`"`+public+public; got != want {
 			t.Fatalf("seed %d: got %q, want %q", seed, got, want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
@@ -52,7 +53,7 @@ func leakTime(m *pb.Secret) time.Time {
 // their overlap periods.
 func (j *job) awaitCopies(ctx context.Context) error {
 	status := j.latest.GetStatus().GetRotation()
-	j.overlapLimit = earlier(j.overlapLimit, leakTime(j.latest))
+	j.overlapLimit = lifecycle.Earliest(j.overlapLimit, leakTime(j.latest))
 	if j.urgent = status.GetUrgent() != nil && proto.Equal(status.GetUrgent(), status.GetLast()); j.urgent {
 		return nil
 	}
@@ -78,7 +79,7 @@ func deferOverlaps(m *pb.Secret, delivered bool, now time.Time) (changed bool) {
 		if end := v.GetValidUntil().AsTime(); successor != nil && v.GetValidUntil() != nil && secretspec.Unrevoked(m, v) && end.After(leakTime(m)) {
 			switch marked := slices.Contains(status.GetWaitingVersions(), v.GetVersion()); {
 			case marked && delivered:
-				restarted = earlier(restarted, now.Add(end.Sub(successor.GetCreated().AsTime())))
+				restarted = lifecycle.Earliest(restarted, now.Add(end.Sub(successor.GetCreated().AsTime())))
 				v.ValidUntil = timestamppb.New(later(end, restarted).Truncate(time.Microsecond))
 			case marked, !delivered && successor.GetVersion() > status.GetCheckedVersion():
 				waiting = append(waiting, v.GetVersion())

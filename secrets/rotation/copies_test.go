@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
@@ -133,7 +134,7 @@ func leakWhileUndeliverable(n *pgNode) {
 	n.start(func(c *Config) { c.Copies = newerCopies{obstacle: failed("fenced")} })
 	for _, point := range []int32{beforeCommit, beforeCommit + 1} {
 		leaked, version := n.read("db", 0), n.version("db")
-		if err := n.attempt("db"); err == nil || !strings.Contains(describe(err), "--overlap 0s") {
+		if err := n.attempt("db"); err == nil || !strings.Contains(fault.TextOf(err), "--overlap 0s") {
 			n.Fatal(err)
 		}
 		n.at(point, func() error { return failed("interrupted") })

@@ -67,7 +67,7 @@ func (j *job) openEndpoint(ctx context.Context) (*endpoint, error) {
 	}
 	key, err := registry.WebhookKey("signing_secret", values[field])
 	if err != nil {
-		return nil, failed("%s", describe(err))
+		return nil, failed("%s", fault.TextOf(err))
 	}
 	if err := j.auditRead(ctx, j.ref); err != nil { // the requests contain its values
 		return nil, err

@@ -21,6 +21,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -295,6 +296,6 @@ func (n *node) settle(name string) {
 	}()
 	wait.For(n, time.Minute, "the work on "+name, func() bool {
 		m := n.secret(name)
-		return !reached(earlier(rotationDue(m), retirementDue(m)), time.Now())
+		return !reached(lifecycle.Earliest(rotationDue(m), retirementDue(m)), time.Now())
 	})
 }

@@ -173,7 +173,7 @@ func (j *job) runManual(req *Request) (*pb.RotateSecretResponse, error) {
 	resp := &pb.RotateSecretResponse{Header: &pb.WriteHeader{Revision: revision}}
 	if err := j.retire(); err != nil && !errors.Is(err, errSuperseded) {
 		_ = j.conclude(err)
-		resp.Warnings = []string{notRevoked + describe(err)}
+		resp.Warnings = []string{notRevoked + fault.TextOf(err)}
 	}
 	if j.urgent {
 		resp.Warnings = append(resp.Warnings, j.lockoutWarnings()...)
@@ -212,11 +212,11 @@ func (j *job) conclude(failure error) error {
 		failure = nil
 	}
 	sealed := fault.Is(failure, fault.Sealed)
-	if sealed && describe(failure) == j.latest.GetStatus().GetRotation().GetError() {
+	if sealed && fault.TextOf(failure) == j.latest.GetStatus().GetRotation().GetError() {
 		failure = nil // it is recorded already
 	}
 	if failure != nil {
-		j.log.Warn("the rotation of a secret failed", "error", describe(failure))
+		j.log.Warn("the rotation of a secret failed", "error", fault.TextOf(failure))
 	} else if !wakeTime(j.latest).Equal(atOnce) {
 		return nil
 	}
@@ -226,7 +226,7 @@ func (j *job) conclude(failure error) error {
 			abandon(d)
 			status.Error, status.Failures = "", 0
 		case failure != nil:
-			status.Error, status.Attempted = describe(failure), timestamppb.New(d.Now)
+			status.Error, status.Attempted = fault.TextOf(failure), timestamppb.New(d.Now)
 			if sealed { // a backoff would outlast the cause, and delay the next leader too
 				status.Failures = 1
 			} else if !j.repeated || status.GetFailures() == 0 {
@@ -305,7 +305,7 @@ func (j *job) referenced(ctx context.Context, setting, name string, fields ...st
 	ref := registry.RefTo(record.KindSecret, j.ref.Tenant, j.ref.Namespace, name)
 	value, _, err := j.cfg.Store.Read(ctx, j.cfg.View(), ref, 0)
 	if fault.Is(err, fault.NotFound) {
-		return nil, failed("cannot read %s: %s", setting, describe(err))
+		return nil, failed("cannot read %s: %s", setting, fault.TextOf(err))
 	}
 	if err != nil {
 		return nil, err
@@ -323,12 +323,4 @@ func (j *job) referenced(ctx context.Context, setting, name string, fields ...st
 // that clients do not retry.
 func failed(format string, args ...any) *fault.Error {
 	return fault.New(fault.Conflict, format, args...)
-}
-
-// describe returns an error as text for the status of a secret.
-func describe(err error) string {
-	if e, ok := fault.As(err); ok {
-		return e.Text()
-	}
-	return err.Error()
 }

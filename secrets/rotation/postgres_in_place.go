@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
 )
@@ -100,7 +101,7 @@ func endReplacedPasswords(ctx context.Context, d *store.Draft) error {
 			return err
 		case cmp.Or(identity(d.Secret, v, value), role) == role:
 			v.Retired, v.RevokedBy = true, secretspec.MethodPostgres
-			v.ValidUntil = timestamppb.New(earlier(v.GetValidUntil().AsTime(), now))
+			v.ValidUntil = timestamppb.New(lifecycle.Earliest(v.GetValidUntil().AsTime(), now))
 		}
 	}
 	return nil

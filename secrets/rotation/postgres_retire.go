@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 const (
@@ -134,7 +137,7 @@ func (j *job) settleLogin(ctx context.Context, l *ledger, login account, now tim
 	case createdBy(login.name, l.pending):
 		return nil
 	case !login.until.IsZero(): // its version is retired or no longer retained
-		c = &credential{end: earlier(login.until, j.overlapLimit)}
+		c = &credential{end: lifecycle.Earliest(login.until, j.overlapLimit)}
 	case slices.ContainsFunc(l.abandoned, func(id string) bool { return createdBy(login.name, id) }):
 		c = &credential{end: now}
 	case l.current != nil && l.current.outcome == postponed: // it may be the only login that works
@@ -146,7 +149,7 @@ func (j *job) settleLogin(ctx context.Context, l *ledger, login account, now tim
 		if served, err := j.cfg.Copies.MayBeAhead(j.latest); served || err != nil {
 			return err
 		}
-		c = &credential{end: earlier(now.Add(l.overlap), j.overlapLimit)}
+		c = &credential{end: lifecycle.Earliest(now.Add(l.overlap), j.overlapLimit)}
 	}
 	if login.admin {
 		c.outcome = foreign
@@ -161,7 +164,7 @@ func (j *job) settleLogin(ctx context.Context, l *ledger, login account, now tim
 	}
 	if !c.ended(now) {
 		if c.outcome = valid; !c.live {
-			l.cleanup = earlier(l.cleanup, end.Add(dropDelay))
+			l.cleanup = lifecycle.Earliest(l.cleanup, end.Add(dropDelay))
 		}
 		return nil
 	}
@@ -180,7 +183,7 @@ func (j *job) settleLogin(ctx context.Context, l *ledger, login account, now tim
 		}
 		j.log.Warn("an expired PostgreSQL login cannot be dropped, because it owns objects or has privileges of its own")
 	}
-	l.cleanup = earlier(l.cleanup, now.Add(min(max(now.Sub(end), dropDelay), maxDropRetry)))
+	l.cleanup = lifecycle.Earliest(l.cleanup, now.Add(min(max(now.Sub(end), dropDelay), maxDropRetry)))
 	return nil
 }
 
@@ -234,7 +237,7 @@ func (c *credential) expiryOf(role account) time.Time {
 	if c.live {
 		return until
 	}
-	return earlier(until, c.end)
+	return lifecycle.Earliest(until, c.end)
 }
 
 // discardLogin drops the login of a rotation whose secret has been removed, which nothing else would
@@ -244,6 +247,6 @@ func (j *job) discardLogin(ctx context.Context, name string) {
 		return
 	}
 	if err := j.database.exec(ctx, "DROP ROLE IF EXISTS "+identifier(name)); err != nil {
-		j.log.Warn("the secret was removed during a rotation", "error", describe(postgresFailure("drop the unused login", err)))
+		j.log.Warn("the secret was removed during a rotation", "error", fault.TextOf(postgresFailure("drop the unused login", err)))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/btree"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -110,7 +111,7 @@ func (r *Runner) entryOf(key record.Key, m *pb.Secret, revision uint64) *entry {
 		return e
 	}
 	e.ref, e.due = refOf(m), wakeTime(m)
-	e.failing = m.GetStatus().GetRotation().GetFailures() > 0 && reached(earlier(rotationDue(m), retirementDue(m)), time.Now())
+	e.failing = m.GetStatus().GetRotation().GetFailures() > 0 && reached(lifecycle.Earliest(rotationDue(m), retirementDue(m)), time.Now())
 	e.target = m.GetRotation().GetPostgres().GetAddress()
 	if u, err := url.Parse(m.GetRotation().GetWebhook().GetUrl()); err == nil && u.Host != "" {
 		e.target = u.Host

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
@@ -214,7 +215,7 @@ func (c *credential) record(m *pb.Secret, checked uint64, now time.Time) {
 		case v.GetValidUntil() == nil || was.GetValidUntil() == nil:
 		case c.outcome == revoked:
 			// The overlap period is over if the credential was found to be gone before its end.
-			v.Retired, v.ValidUntil = true, timestamppb.New(earlier(v.GetValidUntil().AsTime(), now))
+			v.Retired, v.ValidUntil = true, timestamppb.New(lifecycle.Earliest(v.GetValidUntil().AsTime(), now))
 		case c.outcome == foreign:
 			v.RevokedBy = ""
 		case c.outcome == unchecked || c.outcome == postponed || checked != m.GetStatus().GetVersion():

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 	"supercluster/registry/secretspec"
 )
@@ -67,11 +68,11 @@ func retirementDue(m *pb.Secret) (due time.Time) {
 	}
 	due = leakTime(m)
 	if status.GetCleanup() != nil {
-		due = earlier(due, status.GetCleanup().AsTime())
+		due = lifecycle.Earliest(due, status.GetCleanup().AsTime())
 	}
 	for _, v := range versions {
 		if unrevoked(v) && v.GetValidUntil() != nil {
-			due = earlier(due, v.GetValidUntil().AsTime())
+			due = lifecycle.Earliest(due, v.GetValidUntil().AsTime())
 		}
 	}
 	return due
@@ -79,7 +80,7 @@ func retirementDue(m *pb.Secret) (due time.Time) {
 
 // workDue returns the time of the next attempt at either task.
 func workDue(m *pb.Secret) time.Time {
-	due, status := earlier(rotationDue(m), retirementDue(m)), m.GetStatus().GetRotation()
+	due, status := lifecycle.Earliest(rotationDue(m), retirementDue(m)), m.GetStatus().GetRotation()
 	if due.IsZero() || status.GetFailures() == 0 {
 		return due
 	}
@@ -90,7 +91,7 @@ func workDue(m *pb.Secret) time.Time {
 // schedule has changed, so that no retry would clear the error.
 func obsoleteFailure(m *pb.Secret) bool {
 	status := m.GetStatus().GetRotation()
-	return status.GetFailures() > 0 && !reached(earlier(rotationDue(m), retirementDue(m)), status.GetAttempted().AsTime())
+	return status.GetFailures() > 0 && !reached(lifecycle.Earliest(rotationDue(m), retirementDue(m)), status.GetAttempted().AsTime())
 }
 
 // backoff returns the pause after at least one failure.
@@ -118,13 +119,6 @@ func wakeTime(m *pb.Secret) time.Time {
 }
 
 func reached(due, now time.Time) bool { return !due.IsZero() && !due.After(now) }
-
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
 
 func later(a, b time.Time) time.Time {
 	if b.After(a) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lazy"
 	"supercluster/registry/secretspec"
 )
@@ -31,7 +32,7 @@ func staleFields(r *pb.SecretRotation, value *pb.SecretValue) (names []string) {
 // lockoutWarnings reports what an urgent rotation means for the copies.
 func (j *job) lockoutWarnings() (all []string) {
 	if err := j.cfg.Copies.AwaitDelivery(j.ctx, j.ref, j.latest); err != nil {
-		all = append(all, "clients that read a copy cannot log in until it has the new version: "+describe(err))
+		all = append(all, "clients that read a copy cannot log in until it has the new version: "+fault.TextOf(err))
 	}
 	if ahead, err := j.cfg.Copies.MayBeAhead(j.began); (ahead || err != nil) && j.began.GetRotation().GetWebhook() != nil {
 		all = append(all, "credentials that are newer than the restored backup are not revoked, so revoke them at the endpoint")
@@ -48,7 +49,7 @@ func (j *job) warnings() (all []string) {
 	}
 	if !external(j.latest) { // the other methods report this when they retire credentials
 		if err := j.cfg.Copies.CheckDelivery(j.ref); err != nil {
-			all = append(all, describe(err))
+			all = append(all, fault.TextOf(err))
 		}
 	}
 	var left []string

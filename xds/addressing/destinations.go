@@ -27,17 +27,6 @@ type Destination struct {
 	PortName string
 }
 
-// Destinations returns the frontends of a tenant, followed by the virtual addresses of its services.
-func Destinations(v *registry.View, tenant string) []Destination {
-	all := Frontends(v, tenant)
-	for ns := range v.Namespaces(tenant) {
-		for sv := range v.Services(tenant, ns.GetName()) {
-			all = append(all, Virtual(v, sv)...)
-		}
-	}
-	return all
-}
-
 // Frontends returns the destinations of a tenant's frontends, by namespace and name. Their services
 // and ports may not exist. If several have the same address and port, the last one written gets it,
 // so that a leftover frontend cannot capture an address that has been reassigned.

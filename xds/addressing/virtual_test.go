@@ -126,10 +126,21 @@ func TestVirtual_Ports(t *testing.T) {
 	s.check(err)
 	s.do(op)
 	got := ""
-	for _, d := range Destinations(s.View(), "default") {
+	for _, d := range destinationsOf(s.View(), "default") {
 		got += fmt.Sprintf("%d=%s ", d.Port, d.PortName)
 	}
 	if want := "8001=raw 8081=admin 9090=metrics 0= "; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+// destinationsOf returns the frontends of a tenant, followed by the virtual addresses of its services.
+func destinationsOf(v *registry.View, tenant string) []Destination {
+	all := Frontends(v, tenant)
+	for ns := range v.Namespaces(tenant) {
+		for sv := range v.Services(tenant, ns.GetName()) {
+			all = append(all, Virtual(v, sv)...)
+		}
+	}
+	return all
 }

@@ -156,7 +156,7 @@ func (m *Mesh) Step(v *registry.View, reach *plan.Reach, c registry.Changes) Dif
 	m.Queue(m.reordered(v, reach))
 	m.Queue(m.reshared(reach))
 	m.reach = reach
-	if several := knowsOthers(v); several != m.several {
+	if several := v.HasOtherRegions(); several != m.several {
 		m.several = several
 		m.Queue(slices.SortedFunc(maps.Keys(m.ports), registry.ServiceKey.Compare)) // see Cluster.Tiered
 	}

@@ -13,16 +13,6 @@ type remoteRegion struct {
 	services map[registry.ServiceKey]struct{}
 }
 
-// knowsOthers reports whether a view knows another region.
-func knowsOthers(v *registry.View) bool {
-	for r := range v.Regions() {
-		if !r.IsLocal() {
-			return true
-		}
-	}
-	return false
-}
-
 // indexRegions updates the index of the regions in which a service has instances. sv is nil if the service does not
 // exist.
 func (m *Mesh) indexRegions(k registry.ServiceKey, sv *registry.ServiceView) {

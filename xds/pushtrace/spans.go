@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"supercluster/registry/rbac"
+	"supercluster/internal/security/redact"
 	"supercluster/xds/resources"
 )
 
@@ -59,9 +59,9 @@ func (p *Push) responseSpan(ctx context.Context, name string, r Response) {
 		}
 	}
 	_, span := p.recorder.tracer.Start(ctx, name, trace.WithTimestamp(r.Sent), trace.WithAttributes(
-		attribute.String("supercluster.proxy", rbac.RedactAll(r.Proxy)), attribute.StringSlice("supercluster.xds.types", types)))
+		attribute.String("supercluster.proxy", redact.All(r.Proxy)), attribute.StringSlice("supercluster.xds.types", types)))
 	if r.Outcome == Rejected {
-		span.SetStatus(codes.Error, rbac.RedactAll(r.Reason))
+		span.SetStatus(codes.Error, redact.All(r.Reason))
 	}
 	span.End(trace.WithTimestamp(r.received))
 }

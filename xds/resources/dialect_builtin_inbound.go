@@ -20,7 +20,7 @@ func BuiltinMeshListener(name string, listen netip.AddrPort, l *pb.BuiltinListen
 	if l.GetInbound() != nil {
 		protection = []string{string(packed.GetValue())}
 	}
-	m := &listenerv3.Listener{Name: name, Address: socketAddress(listen), ApiListener: &listenerv3.ApiListener{ApiListener: packed}}
+	m := &listenerv3.Listener{Name: name, Address: SocketAddress(listen), ApiListener: &listenerv3.ApiListener{ApiListener: packed}}
 	return EncodeProtected(Listener, name, m, protection...)
 }
 

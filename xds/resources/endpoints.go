@@ -277,7 +277,8 @@ func (a *assignment) message() *endpointv3.ClusterLoadAssignment {
 	return &endpointv3.ClusterLoadAssignment{ClusterName: a.name, Endpoints: a.localities}
 }
 
-func socketAddress(addr netip.AddrPort) *corev3.Address {
+// SocketAddress returns a TCP address.
+func SocketAddress(addr netip.AddrPort) *corev3.Address {
 	return &corev3.Address{Address: &corev3.Address_SocketAddress{SocketAddress: &corev3.SocketAddress{
 		Address:       addr.Addr().String(),
 		PortSpecifier: &corev3.SocketAddress_PortValue{PortValue: uint32(addr.Port())},

@@ -94,7 +94,7 @@ func (w gatewayListener) address() *corev3.Address {
 		return &corev3.Address{Address: &corev3.Address_Pipe{Pipe: &corev3.Pipe{Path: path, Mode: socketMode}}}
 	}
 	addr, _ := netip.ParseAddr(w.listener.GetAddress()) // the registry has checked it
-	return socketAddress(netip.AddrPortFrom(addr, uint16(w.listener.GetPort())))
+	return SocketAddress(netip.AddrPortFrom(addr, uint16(w.listener.GetPort())))
 }
 
 // tcp returns the listener, which is one of UDP for that protocol.
@@ -220,10 +220,11 @@ func (w gatewayListener) http(codec hcmv3.HttpConnectionManager_CodecType) (*lis
 	if err := cmp.Or(err, httpfilters.SeparateHosts(m, w.listener.GetSeparateHosts())); err != nil {
 		return nil, err
 	}
-	return networkFilter(hcmName, m)
+	return NetworkFilter(hcmName, m)
 }
 
-func networkFilter(name string, config proto.Message) (*listenerv3.Filter, error) {
+// NetworkFilter returns a network filter with its configuration.
+func NetworkFilter(name string, config proto.Message) (*listenerv3.Filter, error) {
 	packed, err := envoyconf.Pack(config)
 	return &listenerv3.Filter{Name: name, ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: packed}}, err
 }

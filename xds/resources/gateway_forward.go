@@ -72,7 +72,7 @@ func (w gatewayListener) forward(f *pb.Forward, shares []ir.Share, policies ir.F
 		proxy.HashPolicy = sourceHash()
 	}
 	proxy.IdleTimeout = cmp.Or(w.listener.GetIdleTimeout(), proxy.GetIdleTimeout())
-	filter, err := networkFilter("envoy.filters.network.tcp_proxy", proxy)
+	filter, err := NetworkFilter("envoy.filters.network.tcp_proxy", proxy)
 	chain.Filters = []*listenerv3.Filter{filter}
 	if err == nil && w.listener.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_TLS && !f.GetPassthrough() {
 		chain.TransportSocket, err = w.serverTLS()

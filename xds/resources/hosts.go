@@ -25,11 +25,6 @@ type HostWriter struct {
 	edge      bool
 }
 
-// NewHostWriter returns the HostWriter of a namespace and role.
-func NewHostWriter(role ir.Role, namespace string) (*HostWriter, error) {
-	return Dialect{}.HostWriter(role, namespace)
-}
-
 // HostWriter returns the HostWriter of a namespace and role for the Envoys of the dialect.
 func (d Dialect) HostWriter(role ir.Role, namespace string) (*HostWriter, error) {
 	w := &HostWriter{routes: RouteName(role, namespace), dialect: d, edge: role == ir.RoleEdge}

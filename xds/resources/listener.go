@@ -77,7 +77,7 @@ func envoyListener(role ir.Role, namespace string, listen netip.AddrPort, hops u
 	}
 	m := &listenerv3.Listener{
 		Name:                          name,
-		Address:                       socketAddress(listen),
+		Address:                       SocketAddress(listen),
 		PerConnectionBufferLimitBytes: wrapperspb.UInt32(envoyconf.BufferLimit),
 		TcpKeepalive:                  clientKeepalive(),
 		FilterChains: []*listenerv3.FilterChain{{Filters: []*listenerv3.Filter{{

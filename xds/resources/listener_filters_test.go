@@ -18,7 +18,7 @@ func TestSplitFilters_WeightsChangeOnlyTheFilter(t *testing.T) {
 		split := func(second ir.Share) (listener, filter []byte) {
 			proxy := &tcpv3.TcpProxy{StatPrefix: "db", AccessLog: logs}
 			shareConnections(proxy, []ir.Share{{Cluster: "db", Weight: 9}, second})
-			f, err := networkFilter("envoy.filters.network.tcp_proxy", proxy)
+			f, err := NetworkFilter("envoy.filters.network.tcp_proxy", proxy)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -33,7 +33,7 @@ func (w gatewayListener) nameListener(m *listenerv3.Listener) error {
 		return nil
 	}
 	name := w.listener.GetName()
-	filter, err := networkFilter("listener", &setstatev3.Config{OnNewConnection: []*statev3.FilterStateValue{{
+	filter, err := NetworkFilter("listener", &setstatev3.Config{OnNewConnection: []*statev3.FilterStateValue{{
 		Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: listenerState}, FactoryKey: "envoy.string",
 		Value: &statev3.FilterStateValue_FormatString{FormatString: &corev3.SubstitutionFormatString{
 			Format: &corev3.SubstitutionFormatString_TextFormatSource{TextFormatSource: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: name}}},

@@ -56,14 +56,9 @@ func ParseUpstream(field, text, namespace string) (Upstream, error) {
 	return Upstream{Cluster: naming.Name(parts[0], namespace, parts[2]), Listen: addr}, err
 }
 
-// InstanceCluster returns the cluster through which a sidecar reaches a port of its own instance. That
+// InstanceCluster returns the cluster through which a sidecar reaches a port of its own instance. For Envoy, that
 // of a TCP port has no endpoint: the listener gives the address to the connections that intentions allow.
 // If the port of addr is 0, the cluster leads to the original destination of a redirected connection.
-func InstanceCluster(c ir.Cluster, addr netip.AddrPort) (*Resource, error) {
-	return Dialect{}.InstanceCluster(c, addr)
-}
-
-// InstanceCluster is the function of that name for a dialect. The built-in proxy also has the endpoint of a TCP port.
 func (d Dialect) InstanceCluster(c ir.Cluster, addr netip.AddrPort) (*Resource, error) {
 	r, err := EnvoyCluster(c)
 	if err != nil {
@@ -97,7 +92,7 @@ func InboundManager(route string) (*hcmv3.HttpConnectionManager, error) {
 // TCPListener returns a listener without filters, with the limits that all listeners have.
 func TCPListener(name string, listen netip.AddrPort, direction corev3.TrafficDirection) *listenerv3.Listener {
 	return &listenerv3.Listener{
-		Name: name, Address: socketAddress(listen), TrafficDirection: direction,
+		Name: name, Address: SocketAddress(listen), TrafficDirection: direction,
 		PerConnectionBufferLimitBytes: wrapperspb.UInt32(envoyconf.BufferLimit), TcpKeepalive: clientKeepalive(),
 	}
 }
@@ -114,7 +109,7 @@ func UpstreamChain(cluster string, policies ir.Forwarding) (*listenerv3.FilterCh
 	proxy := &tcpv3.TcpProxy{StatPrefix: "upstream", ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: envoyconf.EnvoyName(cluster)}}
 	endureConnections(proxy, policies.Resilience)
 	proxy.IdleTimeout = cmp.Or(proxy.GetIdleTimeout(), durationpb.New(0))
-	filter, err := networkFilter("envoy.filters.network.tcp_proxy", proxy)
+	filter, err := NetworkFilter("envoy.filters.network.tcp_proxy", proxy)
 	chain.Filters = []*listenerv3.Filter{filter}
 	return chain, err
 }

@@ -1,10 +1,7 @@
 package resources
 
 import (
-	"net/netip"
-
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 )
@@ -14,16 +11,8 @@ import (
 // Encode validates and encodes a resource.
 func Encode(t Type, name string, m proto.Message) (*Resource, error) { return encode(t, name, m) }
 
-// NetworkFilter returns a network filter with its configuration.
-func NetworkFilter(name string, config proto.Message) (*listenerv3.Filter, error) {
-	return networkFilter(name, config)
-}
-
 // ConfigSource returns the source of all references.
 func ConfigSource() *corev3.ConfigSource { return configSource() }
-
-// SocketAddress returns a TCP address.
-func SocketAddress(addr netip.AddrPort) *corev3.Address { return socketAddress(addr) }
 
 // ClientKeepalive returns the TCP keepalive of a listener.
 func ClientKeepalive() *corev3.TcpKeepalive { return clientKeepalive() }

@@ -131,7 +131,7 @@ func golden(t testing.TB) map[string]*Resource {
 		AccessLog: &pb.AccessLog{Otlp: &pb.Collector{Service: "collector"}, To: "/dev/stderr", Format: "combined", Only: &pb.Logged{Status: 500, Slower: durationpb.New(time.Second), Percent: proto.Float64(0.1)}},
 		Tracing:   &pb.Tracing{Service: "collector", Percent: proto.Float64(5)},
 	}}))
-	w, err := NewHostWriter(ir.RoleEdge, "default")
+	w, err := Dialect{}.HostWriter(ir.RoleEdge, "default")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -380,7 +380,7 @@ func TestInvalidResourcesAreRefused(t *testing.T) {
 	if _, err := NoEndpoints(""); err == nil {
 		t.Error("an assignment without a name")
 	}
-	w, err := NewHostWriter(ir.RoleEdge, "default")
+	w, err := Dialect{}.HostWriter(ir.RoleEdge, "default")
 	if err != nil {
 		t.Fatal(err)
 	}

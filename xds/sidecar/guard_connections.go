@@ -23,7 +23,7 @@ import (
 // Envoy's network RBAC filter decides only when the caller has sent something. By then the proxy has
 // connected to the application and passed on its greeting. So a TCP port decides at the end of the TLS
 // handshake, by writing the address of the application into the filter state of allowed connections. The
-// port's cluster has no other way to learn that address; see resources.InstanceCluster. For a redirected
+// port's cluster has no other way to learn that address; see Dialect.InstanceCluster. For a redirected
 // connection it would fall back to the original destination, so a denied one gets the address nowhere.
 
 // Keys of the filter state of a TCP connection, which access logs read as %FILTER_STATE(KEY:PLAIN)%. They

@@ -158,18 +158,6 @@ func GoesTo(r *pb.Route) string {
 	return strings.Join(parts, ", ")
 }
 
-// ForGRPC reports whether a route forwards requests, and has no condition on the query, the host or the client and no
-// exception. gRPC clients also receive some other routes.
-func ForGRPC(r *pb.Route) bool {
-	if OnlyAtEdges(r) || len(Restrictions(r.GetMatch())) > 0 {
-		return false
-	}
-	if r.GetFiles() != nil && r.GetService() == "" {
-		return false
-	}
-	return r.GetRedirect() == nil && r.GetAnswer() == nil && len(r.GetMatch().GetQuery())+len(r.GetMatch().GetQueryPatterns()) == 0
-}
-
 // Restrictions describes the host pattern, the clients and the exceptions of a match.
 func Restrictions(m *pb.RouteMatch) (all []string) {
 	add := func(what string, values ...string) {

@@ -10,6 +10,7 @@ import (
 
 	"supercluster/agent/consul/local"
 	"supercluster/api/consul/wire"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 )
 
@@ -101,7 +102,7 @@ func (s *Syncer) watchMaintenance(ctx context.Context) {
 			s.mu.Lock()
 			s.compare = true
 			s.mu.Unlock()
-			signal(s.wake)
+			lifecycle.Wake(s.wake)
 		}
 		last, failures = remote, 0
 	}

@@ -27,6 +27,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 )
 
@@ -100,13 +101,6 @@ func New(cfg Config) *Syncer {
 	}
 }
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // Run syncs until ctx ends. It fails if the node name belongs to another agent.
 func (s *Syncer) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -122,7 +116,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 func (s *Syncer) Attempted() <-chan struct{} { return s.attempted }
 
 // Announce sends the node to the servers now.
-func (s *Syncer) Announce() { signal(s.beat) }
+func (s *Syncer) Announce() { lifecycle.Wake(s.beat) }
 
 // Member reports whether the last heartbeat succeeded.
 func (s *Syncer) Member() bool {
@@ -140,7 +134,7 @@ func (s *Syncer) Flush(ctx context.Context) bool {
 	if !member || s.cfg.Servers.Down() {
 		return false
 	}
-	signal(s.wake)
+	lifecycle.Wake(s.wake)
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 	select {
@@ -240,10 +234,10 @@ func (s *Syncer) heartbeat(ctx context.Context) error {
 	if err == nil && (!s.member || m.Registered) {
 		s.cfg.Log.Info("the node is registered", "datacenter", m.Datacenter)
 		s.compare = true
-		signal(s.wake)
+		lifecycle.Wake(s.wake)
 	}
 	if s.moved = m.Moved; s.moved {
-		signal(s.wake)
+		lifecycle.Wake(s.wake)
 	}
 	if ctx.Err() == nil {
 		s.member = err == nil

@@ -23,6 +23,7 @@ import (
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // The limits of one node.
@@ -224,10 +225,7 @@ func (s *State) publish() {
 }
 
 func (s *State) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(s.wake)
 }
 
 // update applies a change to a copy of the definitions, saves it, and makes it current.

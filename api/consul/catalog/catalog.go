@@ -69,13 +69,8 @@ func New(cfg Config) (*Catalog, error) {
 // Run follows the registry from the first request on. It blocks until ctx ends.
 func (c *Catalog) Run(ctx context.Context) error { return c.indexes.run(ctx) }
 
-// WatchNode returns a channel that is closed when a node of this region, one of its services or one of
-// their checks changes. Call it before you take the view. The watch is released when ctx ends.
-func (c *Catalog) WatchNode(ctx context.Context, ns registry.NamespaceKey, name string) (<-chan struct{}, error) {
-	return c.watch(ctx, topic{place: local(ns), kind: nodeHealth, name: consulname.Node(name)})
-}
-
-// WatchService is WatchNode for the instances of a service, their nodes and the checks of both.
+// WatchService returns a channel that is closed when an instance of a service in this region, its node or a
+// check of either changes. Call it before you take the view. The watch is released when ctx ends.
 func (c *Catalog) WatchService(ctx context.Context, ns registry.NamespaceKey, name string) (<-chan struct{}, error) {
 	return c.watch(ctx, topic{place: local(ns), kind: serviceHealth, name: consulname.Service(name)})
 }

@@ -46,13 +46,8 @@ type handlers struct {
 	keyListPolicy func(registry.NamespaceKey) bool
 }
 
-// Endpoints returns the endpoints under /v1/kv/.
-func Endpoints(keys *keyspace.Keys) []endpoint.Endpoint {
-	return EndpointsWithListPolicy(keys, func(registry.NamespaceKey) bool { return false })
-}
-
-// EndpointsWithListPolicy is Endpoints with a function that reports whether a namespace has Consul's enable_key_list_policy.
-func EndpointsWithListPolicy(keys *keyspace.Keys, keyListPolicy func(registry.NamespaceKey) bool) []endpoint.Endpoint {
+// Endpoints returns the endpoints under /v1/kv/. keyListPolicy reports whether a namespace has Consul's enable_key_list_policy.
+func Endpoints(keys *keyspace.Keys, keyListPolicy func(registry.NamespaceKey) bool) []endpoint.Endpoint {
 	const path = "/v1/kv/"
 	h := handlers{keys, keyListPolicy}
 	row := func(name string, verb access.Verb, class core.Class, maxBytes int) rpc.Method {

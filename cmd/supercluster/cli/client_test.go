@@ -101,7 +101,9 @@ func runCLI(t *testing.T, env map[string]string, args ...string) (out, errOut st
 	t.Helper()
 	var o, e bytes.Buffer
 	app := &cli.App{In: strings.NewReader(""), Out: &o, Err: &e, Getenv: func(name string) string { return env[name] }, Version: "test"}
-	root := cli.New(app, cli.Commands{Resources: append(resource.KindCommands(app), resource.ApplyCommand(app), resource.ConfigCommand(app), traffic.TrafficCommand(app), federation.FederationCommand(app))})
+	root := cli.New(app, cli.Commands{Resources: append(resource.KindCommands(app, nil),
+		resource.ApplyCommand(app), resource.ConfigCommand(app),
+		traffic.TrafficCommand(app), federation.FederationCommand(app))})
 	root.SetArgs(args)
 	err := root.ExecuteContext(t.Context())
 	code = cli.Report(&e, err)

@@ -16,14 +16,10 @@ import (
 	"supercluster/node/config"
 )
 
-// Decimal strips leading zeros from a number, which Go and YAML 1.1 would read as octal: port 0443
-// is 443.
-func Decimal(text string) string { return syntax.Decimal(text) }
-
 // decimalFlag is a flag for a number.
 type decimalFlag struct{ pflag.Value }
 
-func (f decimalFlag) Set(text string) error { return f.Value.Set(Decimal(text)) }
+func (f decimalFlag) Set(text string) error { return f.Value.Set(syntax.Decimal(text)) }
 
 // onceFlag is a flag for NAME=NUMBER that takes each name once.
 type onceFlag struct {

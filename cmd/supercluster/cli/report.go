@@ -14,7 +14,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
-	"supercluster/registry/rbac"
+	"supercluster/internal/security/redact"
 )
 
 // Exit is the error of a command that has printed a negative result. Report returns the exit code
@@ -44,7 +44,7 @@ func Report(w io.Writer, err error) int {
 	if exit := Exit(0); errors.As(err, &exit) {
 		return status.ExitCode(fault.Kind(exit))
 	}
-	kind, text := fault.KindOf(err), rbac.Redact(strings.TrimRight(errtext.Of(err), "\n"))
+	kind, text := fault.KindOf(err), redact.Tokens(strings.TrimRight(errtext.Of(err), "\n"))
 	problems := []string{fault.Visible(text)}
 	if e, ok := fault.As(err); ok {
 		problems = e.Lines(text)

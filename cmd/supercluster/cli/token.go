@@ -15,6 +15,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
 	"supercluster/internal/base/textfile"
+	"supercluster/internal/security/redact"
 	"supercluster/node/config"
 	"supercluster/registry/rbac"
 )
@@ -147,7 +148,7 @@ func (a *App) fileToken(origin, path string) (client.TokenSource, error) {
 // tokenPath expands the path of a token file. It rejects a token, which errors would otherwise
 // print as a path.
 func tokenPath(origin, path string) (string, error) {
-	if rbac.Redact(path) != path || strings.HasPrefix(path, "scj1_") || isJWT(path) {
+	if redact.Tokens(path) != path || strings.HasPrefix(path, "scj1_") || isJWT(path) {
 		return "", fault.Field(origin, "is a token, but must be the path of a file").
 			WithHint("pass a token in SUPERCLUSTER_TOKEN or with --token")
 	}

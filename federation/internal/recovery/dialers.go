@@ -16,13 +16,11 @@ import (
 // joinWithin allows for an inviting region, which dials a moment before the join is complete here.
 const joinWithin = 2 * time.Second
 
-func serverName(feedKey []byte) string {
+// ServerName returns the TLS server name by which peers dial the region with a feed key.
+func ServerName(feedKey []byte) string {
 	sum := sha256.Sum256(feedKey)
 	return hex.EncodeToString(sum[:16]) + ".peer.invalid"
 }
-
-// ServerName returns the TLS server name by which peers dial the region with a feed key.
-func ServerName(feedKey []byte) string { return serverName(feedKey) }
 
 // Observe makes the federation port report rejected certificates to the gate, and show its peers that it knows them.
 func (g *Gate) Observe(l *link.Config) {
@@ -34,7 +32,7 @@ func (g *Gate) Observe(l *link.Config) {
 		c, err := client(region)
 		if peer := g.cfg.Peers.Find(region); peer != nil && err == nil && c.ServerName == "" && c.InsecureSkipVerify {
 			c = c.Clone()
-			c.ServerName = serverName(peer.Doc.GetFeedKey())
+			c.ServerName = ServerName(peer.Doc.GetFeedKey())
 		}
 		return c, err
 	}
@@ -48,7 +46,7 @@ func (g *Gate) Observe(l *link.Config) {
 			return nil
 		}
 		g.dialed.CompareAndSwap(0, time.Now().UnixNano())
-		if s.ServerName == serverName(g.here.Identity.FeedKey) {
+		if s.ServerName == ServerName(g.here.Identity.FeedKey) {
 			g.recognized.CompareAndSwap(0, time.Now().UnixNano())
 		}
 		return err

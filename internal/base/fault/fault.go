@@ -205,6 +205,14 @@ func (e *Error) Text() string {
 // Unwrap gives the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
+// TextOf returns the Text of the Error in err, or the whole of any other error.
+func TextOf(err error) string {
+	if e, ok := As(err); ok {
+		return e.Text()
+	}
+	return err.Error()
+}
+
 // KindOf finds the kind of an error: that of the first Error in its chain, Canceled and Deadline for those of
 // package context, else Internal.
 func KindOf(err error) Kind {

@@ -11,3 +11,11 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	defer timer.Stop()
 	return Await(ctx, timer.C)
 }
+
+// Earliest returns the earlier of two deadlines. The zero time means that there is none.
+func Earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}

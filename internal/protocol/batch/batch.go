@@ -23,7 +23,6 @@ const (
 )
 
 // OmitHeader, with the value OmitValue, is the metadata of a stream whose responses to PutConfig have no entry.
-// Release 0.4.0 sends the entry anyway.
 const OmitHeader, OmitValue = "x-omit", "config"
 
 // OmitConfig is the option of a call to PutConfig whose caller does not read the entry in the response.

@@ -20,7 +20,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"supercluster/internal/base/fault"
-	"supercluster/kubernetes/internal/owned"
 	"supercluster/region/record"
 	"supercluster/registry/kubekinds"
 	"supercluster/registry/valid"
@@ -42,7 +41,7 @@ func (c *Controller) Handle(_ context.Context, request admission.Request) admiss
 		return admission.Allowed("")
 	}
 	if err := valid.UnreservedLabel("metadata.namespace", request.Namespace); err != nil {
-		return admission.Denied(owned.Text(err))
+		return admission.Denied(fault.TextOf(err))
 	}
 	p, err := c.validate(c.parse(unit{c.kinds[at], request.Namespace}, &in))
 	switch {
@@ -68,7 +67,7 @@ func (c *Controller) validate(o *object) (parsed, error) {
 	}
 	spec, _, err := withSecrets(o, sampleSecret)
 	if fault.Is(err, fault.Invalid) {
-		return parsed{invalid: owned.Text(err)}, nil
+		return parsed{invalid: fault.TextOf(err)}, nil
 	}
 	if err != nil {
 		return parsed{}, err

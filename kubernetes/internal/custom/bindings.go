@@ -52,7 +52,7 @@ func (c *Controller) parseBinding(o *object) {
 		return
 	}
 	if err := c.confineBinding(o.resource.GetBinding(), o.namespace); err != nil {
-		o.parsed = parsed{invalid: owned.Text(err)}
+		o.parsed = parsed{invalid: fault.TextOf(err)}
 	}
 }
 
@@ -122,9 +122,9 @@ func (c *Controller) syncBindings(ctx context.Context, namespace string, documen
 			})
 		}
 		if client.Temporary(err) {
-			result, report.Next = owned.Result{State: owned.Unreachable, Message: owned.Text(err)}, retryInterval
+			result, report.Next = owned.Result{State: owned.Unreachable, Message: fault.TextOf(err)}, retryInterval
 		} else if err != nil {
-			result = owned.Result{State: owned.Rejected, Message: owned.Text(err)}
+			result = owned.Result{State: owned.Rejected, Message: fault.TextOf(err)}
 		}
 		if result.State != owned.Rejected {
 			delete(obsolete, name)

@@ -54,7 +54,7 @@ func consumerKeys(o *object) (spec map[string]any, secretName string, keys []map
 func (c *Controller) checkConsumer(o *object) parsed {
 	spec, _, keys, err := consumerKeys(o)
 	if err != nil {
-		return parsed{invalid: owned.Text(err)}
+		return parsed{invalid: fault.TextOf(err)}
 	}
 	for i, key := range keys {
 		key["hash"] = registry.HashKey(fmt.Sprint(i))

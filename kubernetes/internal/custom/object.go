@@ -163,7 +163,7 @@ func (c *Controller) prepare(o *object, spec map[string]any) parsed {
 		err = confine(p.Message, o.namespace)
 	}
 	if err != nil {
-		return parsed{invalid: strings.TrimPrefix(strings.TrimPrefix(owned.Text(err), "spec:1: "), o.Record.Name()+" "+o.record+": ")}
+		return parsed{invalid: strings.TrimPrefix(strings.TrimPrefix(fault.TextOf(err), "spec:1: "), o.Record.Name()+" "+o.record+": ")}
 	}
 	if i, ok := p.Message.(*pb.Intention); ok && c.wake != nil && lacksHash(i.GetSource()) {
 		p.Warnings = append(p.Warnings, "source: matches no Kubernetes Gateway; the condition Accepted of a Gateway has its source, NAMESPACE/gateway:NAME-HASH")

@@ -132,7 +132,7 @@ func (c *Controller) apply(ctx context.Context, u unit, g *group, objects []*obj
 			out.noteDisplaced()
 		} else {
 			out.unread, out.undecided = true, out.undecided || c.describesGeneration(out.object)
-			out.State, out.Message = owned.Unreachable, owned.Text(syncErr)
+			out.State, out.Message = owned.Unreachable, fault.TextOf(syncErr)
 			out.needsFallback = out.invalid != "" && c.fallback(out.object) != nil
 		}
 	}
@@ -170,7 +170,7 @@ func (c *Controller) documentOf(ctx context.Context, g *group, out *outcome) (d 
 		}
 	}
 	if fault.Is(err, fault.Invalid) {
-		p.invalid = owned.Text(err)
+		p.invalid = fault.TextOf(err)
 	} else if err != nil {
 		out.undecided = true
 		return c.placeholder(out.object), err

@@ -11,6 +11,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
 	"supercluster/kubernetes/internal/catalog"
 	"supercluster/kubernetes/internal/inject"
@@ -163,10 +164,7 @@ func (c *Controller) Start(ctx context.Context) error {
 type signal chan struct{}
 
 func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(s)
 }
 
 // loop runs step at once, after each signal, and after the time that it returns.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/internal/base/fault"
 	"supercluster/kubernetes/internal/owned"
 	"supercluster/migrate/kubernetes/gatewayapi"
 )
@@ -117,7 +118,7 @@ func (p *passes) stalled(err error) error {
 	if time.Since(p.stalledAt) < stallNotice {
 		return nil
 	}
-	p.stall.Store(new("No change is applied to any gateway or route: " + owned.Text(err)))
+	p.stall.Store(new("No change is applied to any gateway or route: " + fault.TextOf(err)))
 	p.wakeStatus.send()
 	return err
 }

@@ -104,7 +104,7 @@ func (p *pass) compare(x *item) {
 		p.decide(x, Written, "")
 	default:
 		if _, err := normal(x.kind, x.Resource); err != nil {
-			p.decide(x, Rejected, Text(err))
+			p.decide(x, Rejected, fault.TextOf(err))
 		}
 	}
 }
@@ -196,12 +196,4 @@ func Equivalent(kind record.Kind, a, b *pb.Resource) bool {
 	x, errX := normal(kind, a)
 	y, errY := normal(kind, b)
 	return errX == nil && errY == nil && proto.Equal(x, y)
-}
-
-// Text returns the part of an error that may be shown to users.
-func Text(err error) string {
-	if e, ok := fault.As(err); ok {
-		return e.Text()
-	}
-	return err.Error()
 }

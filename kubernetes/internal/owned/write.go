@@ -107,7 +107,7 @@ func (p *pass) fail(x *item, err error) {
 	if temporary(err) {
 		state, pause = Unreachable, 2*retryInterval // the pass in between reaches the other homes
 	}
-	p.decide(x, state, Text(err))
+	p.decide(x, state, fault.TextOf(err))
 	if _, is := errors.AsType[skipped](err); !is { // its home may be another one
 		p.pause(x, pause)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/internal/base/lifecycle"
 	"supercluster/proxy/internal/http2"
 	"supercluster/proxy/internal/message"
 )
@@ -162,8 +163,5 @@ func (p *pool) dialFor(ctx context.Context, want Claim) (*http2.Call, error) {
 }
 
 func (p *pool) signalRoom() {
-	select {
-	case p.room <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(p.room)
 }

@@ -38,7 +38,7 @@ func Root(a *cli.App) *cobra.Command {
 			traffic.RolloutCommand(a), traffic.ConsumerCommand(a), resource.CertificateCommand(a),
 			mesh.Command(a), mesh.IntentionCommand(a),
 		},
-		Resources: append(resource.KindCommandsWith(a, federation.PreviewPlacements), resource.ApplyCommand(a)),
+		Resources: append(resource.KindCommands(a, federation.PreviewPlacements), resource.ApplyCommand(a)),
 		Config: []*cobra.Command{
 			resource.ConfigCommand(a), featureflags.Command(a), secrets.Command(a), resource.SchemaCommand(a), resource.TxnCommand(a), webhooks.Command(a),
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),

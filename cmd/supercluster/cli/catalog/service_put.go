@@ -13,6 +13,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/policy"
@@ -92,7 +93,7 @@ func parseProtocol(flag, text string) (pb.Protocol, error) {
 func parsePort(spec string) (*pb.Port, error) {
 	name, rest, ok := strings.Cut(spec, "=")
 	number, protocol, _ := strings.Cut(rest, "/")
-	port, err := strconv.ParseUint(cli.Decimal(number), 0, 16)
+	port, err := strconv.ParseUint(syntax.Decimal(number), 0, 16)
 	if !ok || err != nil || port == 0 {
 		return nil, fault.Field("--named-port", "%q is not NAME=PORT[/PROTOCOL] with a port between 1 and 65535", spec)
 	}

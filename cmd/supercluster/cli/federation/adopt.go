@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
@@ -152,7 +153,7 @@ func exportSuperseded(a *cli.App, r *pb.ListSupersededResponse) error {
 		}
 		seen[[2]string{its, name}] = true
 		kind, m, _, _ := resource.Unwrap(s.GetKept())
-		text, err := resource.Describe(kind, m)
+		text, err := document.Describe(kind, m)
 		if err != nil {
 			return err
 		}

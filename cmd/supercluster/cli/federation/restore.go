@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
@@ -27,7 +28,7 @@ func pickSuperseded(all []*pb.Superseded, name string) (picked *pb.Superseded, _
 		if !s.GetDeleted() {
 			_, m, _, _ := resource.Unwrap(s.GetKept())
 			var err error
-			if text, err = resource.Describe(kind, m); err != nil {
+			if text, err = document.Describe(kind, m); err != nil {
 				return nil, err
 			}
 		}

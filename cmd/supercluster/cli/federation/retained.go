@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
@@ -82,7 +83,7 @@ func exportRetained(a *cli.App, all []*pb.Retained) error {
 	}
 	for _, r := range all {
 		kind, m, _, _ := resource.Unwrap(r.GetResource())
-		text, err := resource.Describe(kind, m)
+		text, err := document.Describe(kind, m)
 		if err != nil {
 			return err
 		}

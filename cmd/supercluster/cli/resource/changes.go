@@ -56,7 +56,7 @@ func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) erro
 				return err
 			}
 		}
-		if before, err = Describe(kind, m); err != nil {
+		if before, err = document.Describe(kind, m); err != nil {
 			return err
 		}
 	case !fault.Is(err, fault.NotFound): // its namespace may be in the same file
@@ -71,7 +71,7 @@ func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) erro
 	}
 	x.showSurvival(registry.ResourceOf(x.Kind, after).GetNamespace(), r.GetResource().GetNamespace())
 	document.Scope{Tenant: registry.DefaultTenant, Namespace: registry.DefaultNamespace}.Fill(after)
-	text, err := Describe(kind, after)
+	text, err := document.Describe(kind, after)
 	if err != nil {
 		return err
 	}

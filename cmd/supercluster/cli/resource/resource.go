@@ -18,11 +18,8 @@ import (
 )
 
 // KindCommands returns the commands that work on every kind: get, put, delete, history, diff and
-// rollback.
-func KindCommands(a *cli.App) []*cobra.Command { return KindCommandsWith(a, nil) }
-
-// KindCommandsWith is KindCommands with a preview for the writes of placements.
-func KindCommandsWith(a *cli.App, p Previewer) []*cobra.Command {
+// rollback. p previews the writes of placements, and may be nil.
+func KindCommands(a *cli.App, p Previewer) []*cobra.Command {
 	all := []*cobra.Command{
 		resourceGetCommand(a), resourcePutCommand(a, p), resourceDeleteCommand(a, p), resourceHistoryCommand(a), resourceDiffCommand(a),
 		resourceRollbackCommand(a, p),
@@ -116,7 +113,7 @@ func getResource(ctx context.Context, a *cli.App, c *cli.Client, kind, name stri
 		return r.GetHeader(), a.Print(r.GetResource(), nil)
 	}
 	kind, m, _, _ := Unwrap(r.GetResource())
-	text, err := Describe(kind, m)
+	text, err := document.Describe(kind, m)
 	if err != nil {
 		return nil, err
 	}
@@ -233,9 +230,6 @@ func resourceOf(c *cli.Client, file string, data []byte, kindName, name string) 
 	}
 	return r, err
 }
-
-// Describe returns a message as a YAML document for `apply`.
-func Describe(kind string, m proto.Message) ([]byte, error) { return document.Describe(kind, m) }
 
 func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 	cmd := &cobra.Command{

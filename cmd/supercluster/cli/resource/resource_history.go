@@ -8,6 +8,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
@@ -142,7 +143,7 @@ func versionText(a *cli.App, name string, versions []*pb.ResourceVersion, i int)
 	if versions[i].GetDeleted() {
 		return fmt.Sprintf("%s@%d (deleted)", name, revision), nil, nil
 	}
-	text, err := Describe(kind, m)
+	text, err := document.Describe(kind, m)
 	if secret := versions[i].GetResource().GetSecret(); secret != nil {
 		text = appendSecretStatus(text, secret.GetStatus())
 	}

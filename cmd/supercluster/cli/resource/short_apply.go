@@ -7,6 +7,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
+	"supercluster/api/document"
 	"supercluster/api/document/docfile"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -101,7 +102,7 @@ func backendText(in *pb.Instance) []byte {
 			shown.Checks = append(shown.Checks, &pb.Check{Type: c.GetType(), Path: c.GetPath(), Host: c.GetHost()})
 		}
 	}
-	text, _ := Describe(record.KindInstance.Name(), shown) // it fails only for values that these fields cannot have
+	text, _ := document.Describe(record.KindInstance.Name(), shown) // it fails only for values that these fields cannot have
 	return text
 }
 

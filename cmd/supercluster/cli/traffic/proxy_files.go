@@ -12,10 +12,10 @@ import (
 	"supercluster/internal/base/errtext"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/security/redact"
 	"supercluster/proxy"
 	"supercluster/proxy/standalone"
 	"supercluster/registry"
-	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/resources"
@@ -164,7 +164,7 @@ func (b *builtinRun) printCheck(report standalone.Report, err error) error {
 	var t cli.Table
 	problems := []string{}
 	if e, ok := fault.As(err); ok {
-		problems = e.Lines(rbac.Redact(errtext.Of(err)))
+		problems = e.Lines(redact.Tokens(errtext.Of(err)))
 	} else if err != nil {
 		problems = []string{err.Error()}
 	} else {

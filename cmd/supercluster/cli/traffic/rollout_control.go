@@ -7,6 +7,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
+	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
@@ -95,7 +96,7 @@ func showCandidate(ctx context.Context, a *cli.App, c *cli.Client, r *pb.Rollout
 			continue
 		}
 		kind, m, _, _ := resource.Unwrap(version)
-		if texts[i], err = resource.Describe(kind, m); err != nil {
+		if texts[i], err = document.Describe(kind, m); err != nil {
 			return err
 		}
 	}
