@@ -5,9 +5,11 @@ import (
 
 	"supercluster/api/vault/vaultengines"
 	"supercluster/federation"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region"
 	"supercluster/upgrade"
+	"supercluster/upgrade/floor"
 )
 
 // newFloor delays the later features until the region has the lowest feature level that serves. While an operator has to
@@ -40,14 +42,14 @@ func newFloor(e env, api *pendingAPI) feature {
 	return feature{parts: []lifecycle.Part{{Name: "feature level", Run: run, Ready: reached}}}
 }
 
-// unlessHeld keeps the other nodes from calling a feature while the region is held below that level.
+// unlessHeld keeps the other nodes from calling a feature while the region is below that level.
 func unlessHeld(r *region.Region, handle rpcHandler) rpcHandler {
 	return func(ctx context.Context, from string, payload []byte) ([]byte, error) {
 		select {
 		case <-r.Ready():
 		default:
-			if held := r.Status().Held; held != nil {
-				return nil, held
+			if s := r.Status(); s.RegionID != [16]byte{} && s.FeatureLevel < floor.Level {
+				return nil, fault.New(fault.Unavailable, "node %q does not serve until the region's upgrade is finished", s.Node)
 			}
 		}
 		return handle(ctx, from, payload)

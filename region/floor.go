@@ -55,7 +55,8 @@ func (r *Region) awaitFloor(ctx context.Context, p *parts) error {
 	}
 }
 
-// examineMembers fails if a running member is too old. If report is set, it also publishes why the level stays low.
+// examineMembers fails if a running member is too old. If report is set, it also publishes why the level stays low,
+// and gives up the leadership.
 func (r *Region) examineMembers(ctx context.Context, p *parts, report bool) error {
 	attempt, cancel := context.WithTimeout(ctx, r.timeout().Extend(dutyTimeout, 3))
 	defer cancel()
@@ -72,6 +73,11 @@ func (r *Region) examineMembers(ctx context.Context, p *parts, report bool) erro
 		r.log.Warn("this node does not serve yet", "reason", held.Text())
 	}
 	r.closeCaughtUp()
+	// Members of the previous release still serve, and need a leader that does all of its work.
+	previous := slices.DeleteFunc(known.below(r.level), func(name string) bool { return known.running[name] == 0 })
+	if len(previous) > 0 {
+		_, _ = r.TransferLeadership(ctx, previous) // the next look tries again
+	}
 	return nil
 }
 
