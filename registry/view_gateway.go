@@ -101,16 +101,6 @@ func (s *step) share(k *record.Key, now policyView) {
 	tree.Of(s.next.sharing).Set(sharingIndex(in, k.Name), x)
 }
 
-// Serves reports whether a proxy of a tenant, by the name in its certificate, may be a gateway that has hosts of another tenant.
-func (v *View) Serves(own, proxy, tenant string) bool {
-	for in := range v.GatewaysServing(tenant, proxy) {
-		if in.Tenant == own {
-			return true
-		}
-	}
-	return false
-}
-
 // GatewaysServing lists the namespaces of the local gateways that serve hosts of a tenant and admit a proxy.
 func (v *View) GatewaysServing(tenant, proxy string) iter.Seq[NamespaceKey] {
 	return func(yield func(NamespaceKey) bool) {

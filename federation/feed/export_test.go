@@ -633,3 +633,9 @@ func TestModel_IsThatOfItsSeed(t *testing.T) {
 		t.Errorf("%v and %v", a.stats, b.stats)
 	}
 }
+
+// At is the position after all operations that were given.
+func (i *Importer) At() record.FeedPosition { return i.at }
+
+// At is the position that the tail ends at.
+func (t *Tail) At() record.FeedPosition { return t.at }

@@ -151,6 +151,3 @@ func (i *Importer) chunk(c *Chunk) (*record.Op, error) {
 		RegionID: i.Region, Channel: i.Channel, Target: c.Target, From: c.From, To: c.To, Items: c.Items, Document: c.Document,
 	}}, nil
 }
-
-// At is the position after all operations that were given.
-func (i *Importer) At() record.FeedPosition { return i.at }

@@ -22,9 +22,6 @@ type Tail struct {
 // maxTailBytes bounds the records that a Tail holds.
 const maxTailBytes = MaxBatchBytes
 
-// At is the position that the tail ends at.
-func (t *Tail) At() record.FeedPosition { return t.at }
-
 // Tail gives the tail of a channel as it stands, made from the one before if that is not too old; before itself when
 // nothing changed, and nil when the channel is not there. Those of one channel are made by one goroutine at a time; others may read
 // earlier ones meanwhile.

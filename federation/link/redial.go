@@ -293,14 +293,3 @@ func (l *Link) watch(ctx context.Context, c *Conn) {
 		}
 	}
 }
-
-// Open opens a stream on the main connection.
-func (l *Link) Open(ctx context.Context, class Class) (*Stream, error) {
-	l.mu.Lock()
-	c := l.conn
-	l.mu.Unlock()
-	if c == nil {
-		return nil, fault.New(fault.Unavailable, "there is no connection to the region")
-	}
-	return c.Open(ctx, class)
-}

@@ -137,16 +137,6 @@ func (s *Store) History(k record.Key, limit int) (versions []record.Record, at r
 	return versions, at, err
 }
 
-// Commits reads at most limit commits of a shard after a revision from the transaction log. Below the compacted
-// revision it fails with Compacted.
-func (s *Store) Commits(shard uint32, from uint64, limit int) (commits []record.Commit, at record.Positions, err error) {
-	at, err = s.readView(func(r *reader) error {
-		commits, err = state.Commits(r, shard, from, limit)
-		return err
-	})
-	return commits, at, err
-}
-
 // Load calls fn with every live record of some kinds, in key order, from one consistent state, and returns its
 // positions.
 func (s *Store) Load(ctx context.Context, kinds []record.Kind, fn func(record.Record) error) (record.Positions, error) {

@@ -184,14 +184,6 @@ func (w *Wire) Listen() error {
 	return nil
 }
 
-// Addr is the address listened on; nil before Listen.
-func (w *Wire) Addr() net.Addr {
-	if w.listener == nil {
-		return nil
-	}
-	return w.listener.Addr()
-}
-
 // Run accepts connections until ctx ends. After Join it also keeps a node connection to every other member. It returns when everything
 // that it started has ended.
 func (w *Wire) Run(ctx context.Context) error {

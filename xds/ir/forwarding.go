@@ -138,11 +138,6 @@ func SharesOf(all map[string]Forwarding, f *pb.Forward, namespace string) (share
 	return shares, whole
 }
 
-// Cluster returns the name of the cluster that a gateway in a namespace forwards to, for an entry with `service`.
-func (f Forwarding) Cluster(to *pb.Forward, namespace string) string {
-	return f.BackendCluster(&pb.Backend{Service: to.GetService(), Port: to.GetPort()}, namespace)
-}
-
 // BackendCluster is Cluster for one of the backends of an entry.
 func (f Forwarding) BackendCluster(to *pb.Backend, namespace string) string {
 	name := forwardPin(to, namespace).name()

@@ -121,7 +121,7 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster, certificate *Resource) (*R
 	if err := cmp.Or(verifyHosts(m, c, secrets), sendProxyProtocol(m, c.ProxyProtocol), checkEndpoints(m, c, secrets)); err != nil {
 		return nil, err
 	}
-	r, err := encode(Cluster, m.GetName(), m)
+	r, err := Encode(Cluster, m.GetName(), m)
 	if err == nil && c.LacksSockets {
 		r.Missing = MissingSockets
 	}
@@ -147,7 +147,7 @@ func GRPCCluster(c ir.Cluster, leastRequest bool) (*Resource, error) {
 			}
 		}
 	}
-	return encode(Cluster, c.Name, m)
+	return Encode(Cluster, c.Name, m)
 }
 
 // leastRequestByLocality makes gRPC choose the locality first. Otherwise it would ignore the shares of regions.

@@ -29,7 +29,7 @@ func EnvoyEndpoints(e *ir.Endpoints) (*Resource, error) {
 	if factor := a.overprovisioning(); factor > 0 && (e.Near == "" || e.Backups) { // zones share their requests as Envoys do by default, backups never
 		m.Policy = &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(factor)}
 	}
-	return encode(Endpoint, a.name, m)
+	return Encode(Endpoint, a.name, m)
 }
 
 // overprovisioning returns the overprovisioning factor in percent with which a priority keeps all requests as long as
@@ -80,7 +80,7 @@ func inactiveEndpoints(e *ir.Endpoints) []inactive {
 
 // NoEndpoints returns an explicit empty assignment for a cluster without endpoints.
 func NoEndpoints(name string) (*Resource, error) {
-	return encode(Endpoint, name, &endpointv3.ClusterLoadAssignment{ClusterName: name})
+	return Encode(Endpoint, name, &endpointv3.ClusterLoadAssignment{ClusterName: name})
 }
 
 // maxPriority is the highest priority that Envoy accepts. All farther tiers share it.

@@ -28,7 +28,7 @@ func callEndpoints(e *ir.Endpoints, neverEmpty bool) (*Resource, error) {
 		a.locality(plan.Locality{Generation: "no-instances", Endpoints: []plan.Endpoint{nowhere}}, 0)
 	}
 	a.divideLocalities()
-	return encode(Endpoint, e.Name, a.message())
+	return Encode(Endpoint, e.Name, a.message())
 }
 
 // plainWeight is the default weight of an instance. Its locality has no sub-zone, so it stays the same when another

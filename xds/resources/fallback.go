@@ -246,7 +246,7 @@ func routeIdentity(r *routev3.Route) string {
 
 // encodeHost encodes a virtual host with the mark of its protection.
 func encodeHost(vh *routev3.VirtualHost) (*Resource, error) {
-	r, err := encode(VirtualHost, vh.GetName(), vh)
+	r, err := Encode(VirtualHost, vh.GetName(), vh)
 	if err != nil {
 		return nil, err
 	}

@@ -106,7 +106,7 @@ func (w gatewayListener) tcp() (*Resource, error) {
 	if err := w.nameListener(m); err != nil {
 		return nil, err
 	}
-	r, err := encode(Listener, w.name, m)
+	r, err := Encode(Listener, w.name, m)
 	return r.naming(w.allSecrets()), err
 }
 

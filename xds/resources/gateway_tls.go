@@ -95,7 +95,7 @@ func (w gatewayListener) quic() (*Resource, error) {
 	if err := w.nameListener(m); err != nil {
 		return nil, err
 	}
-	r, err := encode(Listener, name, m)
+	r, err := Encode(Listener, name, m)
 	return r.naming(w.allSecrets()), err
 }
 

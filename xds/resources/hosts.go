@@ -101,7 +101,7 @@ func (b *HostBatch) virtualHost(h ir.Host, guards []*routev3.Route, retry retrie
 
 // Routes returns the route configuration. Its virtual hosts are resources of the same stream.
 func (w *HostWriter) Routes() (*Resource, error) {
-	return encode(Route, w.routes, &routev3.RouteConfiguration{
+	return Encode(Route, w.routes, &routev3.RouteConfiguration{
 		Name: w.routes, IgnorePortInHostMatching: true, Vhds: &routev3.Vhds{ConfigSource: configSource()}, InternalOnlyHeaders: w.untrusted,
 	})
 }

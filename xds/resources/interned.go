@@ -15,6 +15,6 @@ func Interned(t Type, r *Resource) *Resource {
 	}
 	name, version, marks, shared := r.Name, r.Version, r.Marks, unique.Make(string(rest))
 	return &Resource{Name: name, Version: version, Marks: marks, Missing: r.Missing, Expand: func() *Resource {
-		return wrapMarked(t, name, version, marks, append(appendString(nil, fieldName, name), shared.Value()...))
+		return Rewrap(t, name, version, marks, append(appendString(nil, fieldName, name), shared.Value()...))
 	}}
 }

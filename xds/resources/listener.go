@@ -88,7 +88,7 @@ func envoyListener(role ir.Role, namespace string, listen netip.AddrPort, hops u
 	if role == ir.RoleSidecar {
 		m.TrafficDirection = corev3.TrafficDirection_OUTBOUND
 	}
-	return encode(Listener, name, m)
+	return Encode(Listener, name, m)
 }
 
 // connectionManager returns the HTTP settings of an Envoy. An edge trusts nothing that a client says about itself; a

@@ -78,7 +78,7 @@ func (d Dialect) InstanceCluster(c ir.Cluster, addr netip.AddrPort) (*Resource, 
 	m.EdsClusterConfig, m.OutlierDetection = nil, nil
 	m.UpstreamBindConfig = nil         // no network lies in between, and the application may pause its reading
 	m.AltStatName = "inbound.instance" // with a dot, so that these requests are not counted a second time
-	out, err := encode(Cluster, c.Name, &m)
+	out, err := Encode(Cluster, c.Name, &m)
 	return out.naming(r.Secrets), err
 }
 
@@ -117,7 +117,7 @@ func UpstreamChain(cluster string, policies ir.Forwarding) (*listenerv3.FilterCh
 // EncodeProtected is Encode for a resource that enforces a protection, which some texts identify; see
 // Marks.Security.
 func EncodeProtected(t Type, name string, m proto.Message, protection ...string) (*Resource, error) {
-	r, err := encode(t, name, m)
+	r, err := Encode(t, name, m)
 	if err != nil {
 		return nil, err
 	}

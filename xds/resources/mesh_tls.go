@@ -26,7 +26,7 @@ func IsMeshSecret(name string) bool { return name == WorkloadSecret || name == R
 
 // MeshPlaceholder returns the empty resource that stands for a secret of the mesh in the cache.
 func MeshPlaceholder(name string) (*Resource, error) {
-	return encode(Secret, name, &tlsv3.Secret{Name: name})
+	return Encode(Secret, name, &tlsv3.Secret{Name: name})
 }
 
 // MeshRoots returns the secret with the roots of each trust domain. A root is valid only for the
@@ -42,7 +42,7 @@ func MeshRoots(trust *workload.Trust) (*Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	return encode(Secret, RootsSecret, &tlsv3.Secret{Name: RootsSecret, Type: &tlsv3.Secret_ValidationContext{
+	return Encode(Secret, RootsSecret, &tlsv3.Secret{Name: RootsSecret, Type: &tlsv3.Secret_ValidationContext{
 		ValidationContext: &tlsv3.CertificateValidationContext{
 			CustomValidatorConfig: &corev3.TypedExtensionConfig{Name: "envoy.tls.cert_validator.spiffe", TypedConfig: packed},
 		},

@@ -2,14 +2,10 @@ package resources
 
 import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
 // These are the parts from which other packages build resources.
-
-// Encode validates and encodes a resource.
-func Encode(t Type, name string, m proto.Message) (*Resource, error) { return encode(t, name, m) }
 
 // ConfigSource returns the source of all references.
 func ConfigSource() *corev3.ConfigSource { return configSource() }

@@ -115,8 +115,8 @@ const (
 	fieldAnyValue        = 2
 )
 
-// encode validates and encodes a message.
-func encode(t Type, name string, m proto.Message) (*Resource, error) {
+// Encode validates and encodes a message.
+func Encode(t Type, name string, m proto.Message) (*Resource, error) {
 	if err := validate(t, name, m); err != nil {
 		return nil, err
 	}
@@ -147,15 +147,11 @@ func versionOf(value []byte) uint64 {
 
 // wrap adds the fields of both responses around an encoded message.
 func wrap(t Type, name string, version uint64, value []byte) *Resource {
-	return wrapMarked(t, name, version, Marks{}, value)
+	return Rewrap(t, name, version, Marks{}, value)
 }
 
 // Rewrap returns an encoded message as a resource with the given version and marks.
-func Rewrap(t Type, name string, version uint64, marks Marks, message []byte) *Resource {
-	return wrapMarked(t, name, version, marks, message)
-}
-
-func wrapMarked(t Type, name string, version uint64, marks Marks, value []byte) *Resource {
+func Rewrap(t Type, name string, version uint64, marks Marks, value []byte) *Resource {
 	r := envelope(t, name, version, marks, len(value))
 	copy(r.Message, value)
 	return r
@@ -236,7 +232,7 @@ func (r *Resource) marked(t Type, m Marks) *Resource {
 	if m == (Marks{}) {
 		return r
 	}
-	return wrapMarked(t, r.Name, r.Version, m, r.Message)
+	return Rewrap(t, r.Name, r.Version, m, r.Message)
 }
 
 // digest returns a hash of some parts; 0 if there are none.

@@ -36,7 +36,7 @@ func (t callTable) encode(name string, routes []ir.Route) (*Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	return encode(Route, name, config)
+	return Encode(Route, name, config)
 }
 
 func (t callTable) build(name string, routes []ir.Route) (*routev3.RouteConfiguration, error) {

@@ -21,7 +21,7 @@ func fileSecret(certificate, key string) (*Resource, error) {
 	const shown = 200 // bytes of the path in the name, which has a limit
 	sum := sha256.Sum256([]byte(certificate + "\x00" + key))
 	name := "/" + strings.ToValidUTF8(certificate[max(1, len(certificate)-shown):], "") + "." + hex.EncodeToString(sum[:8])
-	return encode(Secret, name, &tlsv3.Secret{Name: name, Type: &tlsv3.Secret_TlsCertificate{TlsCertificate: &tlsv3.TlsCertificate{
+	return Encode(Secret, name, &tlsv3.Secret{Name: name, Type: &tlsv3.Secret_TlsCertificate{TlsCertificate: &tlsv3.TlsCertificate{
 		CertificateChain: proxyFile(certificate), PrivateKey: proxyFile(key),
 	}}})
 }
@@ -43,7 +43,7 @@ func CertificateSecret(name, chain, key string) (*Resource, error) {
 	text := func(s string) *corev3.DataSource {
 		return &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: s}}
 	}
-	return encode(Secret, name, &tlsv3.Secret{Name: name, Type: &tlsv3.Secret_TlsCertificate{TlsCertificate: &tlsv3.TlsCertificate{
+	return Encode(Secret, name, &tlsv3.Secret{Name: name, Type: &tlsv3.Secret_TlsCertificate{TlsCertificate: &tlsv3.TlsCertificate{
 		CertificateChain: text(chain), PrivateKey: text(key),
 	}}})
 }
@@ -59,7 +59,7 @@ func Reread(message []byte, at time.Time) (*Resource, error) {
 		return nil, err
 	}
 	forceReread(&m, at)
-	return encode(Secret, m.GetName(), &m)
+	return Encode(Secret, m.GetName(), &m)
 }
 
 func forceReread(m *tlsv3.Secret, at time.Time) {
@@ -136,9 +136,9 @@ func InSlot(slot string, message []byte, version uint64, at time.Time) (*Resourc
 		forceReread(&m, at)
 	}
 	m.Name = slot
-	r, err := encode(Secret, slot, &m)
+	r, err := Encode(Secret, slot, &m)
 	if err != nil {
 		return nil, err
 	}
-	return wrapMarked(Secret, slot, version, marks, r.Message), nil
+	return Rewrap(Secret, slot, version, marks, r.Message), nil
 }

@@ -66,7 +66,7 @@ func targetListener(target string, manager *hcmv3.HttpConnectionManager) (*Resou
 	if err != nil {
 		return nil, err
 	}
-	return encode(Listener, target, &listenerv3.Listener{Name: target, ApiListener: &listenerv3.ApiListener{ApiListener: api}})
+	return Encode(Listener, target, &listenerv3.Listener{Name: target, ApiListener: &listenerv3.ApiListener{ApiListener: api}})
 }
 
 // GRPCTargetRoutes returns the route configuration for a target. Calls without a route get status 404, as in a sidecar.

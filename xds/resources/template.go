@@ -111,5 +111,5 @@ func (t *Template) ProtectedRoutes(name string, values []string) *Resource {
 	b = t.message.appendTo(protowire.AppendVarint(b, uint64(t.message.size(values))), values)
 	marks := Marks{Security: versionOf(b[tag:]) | 1}
 	b[tag], t.scratch = byte(protowire.EncodeTag(fieldHosts, protowire.BytesType)), b
-	return wrapMarked(Route, name, versionOf(b), marks, b)
+	return Rewrap(Route, name, versionOf(b), marks, b)
 }

@@ -114,5 +114,5 @@ func NarrowHost(name string, message []byte, marks Marks, domains []string) *Res
 	for _, domain := range domains {
 		value = appendString(value, fieldDomains, domain)
 	}
-	return wrapMarked(VirtualHost, name, versionOf(value), marks, value)
+	return Rewrap(VirtualHost, name, versionOf(value), marks, value)
 }

@@ -70,12 +70,6 @@ func NewHandler(cfg Config) (*Handler, error) {
 	return h, nil
 }
 
-// Serves reports whether an endpoint has the path, with any method.
-func (h *Handler) Serves(path string) bool {
-	endpoints, _ := h.route(path)
-	return endpoints != nil
-}
-
 // route returns the endpoints of a path, and the rest of the path after their prefix.
 func (h *Handler) route(path string) (endpoints []*Endpoint, rest string) {
 	if endpoints, ok := h.routes[path]; ok {
