@@ -56,8 +56,8 @@ func TestJudge(t *testing.T) {
 
 func TestJudge_Within(t *testing.T) {
 	rules := []gate.Rule{{Row: "put", Unit: "us CPU", Want: gate.Within, Tolerance: 0.15}}
-	for ours, why := range map[float64]string{50: "", 100: "", 114: "", 116: "16% more than 0.3.0", 0: "no ratio"} {
-		broken := gate.Judge(rules, []measure.Row{measure.NewRow("put", "us CPU", ours, 100, "0.3.0", 0, "")})
+	for ours, why := range map[float64]string{50: "", 100: "", 114: "", 116: "16% more than 0.5.0", 0: "no ratio"} {
+		broken := gate.Judge(rules, []measure.Row{measure.NewRow("put", "us CPU", ours, 100, "0.5.0", 0, "")})
 		if (len(broken) == 0) != (why == "") || len(broken) > 0 && !strings.Contains(broken[0].Why, why) {
 			t.Errorf("%g against 100: got %v, want %q", ours, broken, why)
 		}

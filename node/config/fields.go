@@ -75,7 +75,7 @@ func identityFields() []Field {
 	return []Field{
 		text("region", "region", "Name of the region.", func(s *Server) *string { return &s.Region }),
 		text("node", "node", "Name of this node, unique within the region.", func(s *Server) *string { return &s.Node }),
-		dataDir(file("data-dir", "data-dir", "Directory for this node's data; it cannot be shared.", func(s *Server) *string { return &s.DataDir })),
+		file("data-dir", "data-dir", "Directory for this node's data; it cannot be shared.", func(s *Server) *string { return &s.DataDir }),
 		{
 			Key: "members", Flag: "member", kind: kindMap,
 			Doc: "Founding nodes of the region, including this node, each with its Raft host:port. After the first start, they are used to discover the current members. Repeat the flag for each node: NAME=HOST:PORT.",

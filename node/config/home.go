@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,6 +20,9 @@ func Path(path string) (string, error) {
 	case name != "":
 		return "", fault.New(fault.Invalid, "%q: ~user paths are not supported: use the full path, or ./%s for a directory with that name", path, path)
 	}
+	if _, err := os.Lstat(path); err == nil {
+		return "", fault.New(fault.Invalid, "%q also exists below a directory named ~ here: use the full path, or ./%s", path, path)
+	}
 	home, err := os.UserHomeDir()
 	if err != nil || home == "" {
 		return "", fault.New(fault.Invalid, "%q refers to the home directory, but HOME is not set to one: use the full path", path)
@@ -37,21 +39,6 @@ func file(key, flag, doc string, at func(*Server) *string) Field {
 			*at(s), err = Path(path)
 		}
 		return err
-	}
-	return f
-}
-
-// dataDir is a file, but for a folder that is there under the very name that was written: it has the data of a server.
-func dataDir(f Field) Field {
-	set := f.set
-	f.set = func(s *Server, values []string) error {
-		if len(values) == 1 && strings.HasPrefix(values[0], "~") {
-			if _, err := os.Lstat(values[0]); !errors.Is(err, os.ErrNotExist) {
-				s.DataDir = values[0]
-				return nil
-			}
-		}
-		return set(s, values)
 	}
 	return f
 }

@@ -56,7 +56,7 @@ func TestLoad_Home(t *testing.T) {
 	if err := os.MkdirAll("~/a", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if s, _, err = Load(Sources{File: "~/c.yaml"}); err != nil || s.DataDir != "~/a" {
+	if s, _, err = Load(Sources{File: "~/c.yaml"}); err == nil || !strings.Contains(err.Error(), "./~/a") {
 		t.Errorf("the data in a folder named ~ is left for %s (%v)", s.DataDir, err)
 	}
 }
