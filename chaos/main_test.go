@@ -1,10 +1,11 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 func TestRun_ListsTheScenes(t *testing.T) {
@@ -19,11 +20,7 @@ func TestRun_ListsTheScenes(t *testing.T) {
 
 func TestScenes_AreInAPartOfTestFull(t *testing.T) {
 	read := func(path string) string {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
+		return string(testio.ReadFile(t, path))
 	}
 	parts, recipes := read("../internal/dev/testrun/parts.go"), ""
 	for _, rule := range regexp.MustCompile(`(?m)^([a-z-]+):.*\n((?:\t.*\n)+)`).FindAllStringSubmatch(read("../Makefile"), -1) {

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"net"
 	"path"
 	"strings"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	apistatus "supercluster/api/status"
 	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 // delayedServer answers every call after a delay, with a verdict.
@@ -35,10 +35,7 @@ func delayedServer(t *testing.T, verdict string, delay time.Duration) string {
 // serverWith starts a server that passes every call to handler, and returns its address.
 func serverWith(t *testing.T, handler grpc.StreamHandler) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	s := grpc.NewServer(grpc.UnknownServiceHandler(handler))
 	go func() { _ = s.Serve(l) }()
 	t.Cleanup(s.Stop)

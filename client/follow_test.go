@@ -17,6 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/test/testutil/fakeserver"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -176,9 +177,7 @@ func TestTokenFile(t *testing.T) {
 
 func writeFile(t *testing.T, path, text string) {
 	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, text)
 }
 
 // Each revision writes its own number to "p/last" and to some other entries, and deletes some. Whatever

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testio"
 )
 
 func TestHTTP_Expectations(t *testing.T) {
@@ -37,10 +38,7 @@ func TestHTTP_Expectations(t *testing.T) {
 }
 
 func TestProbe_SendsTheProxyHeaderToTheDefaultPort(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	defer l.Close()
 	port := uint32(l.Addr().(*net.TCPAddr).Port)
 	service := &pb.Service{ProxyProtocol: pb.ProxyProtocol_PROXY_PROTOCOL_V1}

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -21,6 +20,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testio"
 )
 
 // checkAt returns the target of a check of an instance that listens on addr.
@@ -141,10 +141,7 @@ func TestHTTP_ConsulWording(t *testing.T) {
 func TestHTTP2_WithAndWithoutTLS(t *testing.T) {
 	ca := testca.New()
 	listen := func(options ...grpc.ServerOption) string {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := testio.Listen(t)
 		s := grpc.NewServer(options...)
 		healthv1.RegisterHealthServer(s, grpchealth.NewServer())
 		go func() { _ = s.Serve(l) }()

@@ -23,6 +23,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -163,10 +164,7 @@ func TestHTTP_BadServers(t *testing.T) {
 
 // accept serves each connection with a function until the test ends.
 func accept(t *testing.T, serve func(net.Conn)) (addr string) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -281,10 +279,7 @@ func TestProbes_SayWhy(t *testing.T) {
 		grpc   = pb.CheckType_CHECK_TYPE_GRPC
 		silent = "127.0.0.1:1" // nothing connects to it: see dial
 	)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	closed := l.Addr().String()
 	_ = l.Close()
 	web := httptest.NewUnstartedServer(nil)
@@ -350,10 +345,7 @@ func TestProbes_Canceled(t *testing.T) {
 }
 
 func TestTCP(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	to := targetAt(l.Addr().String(), pb.CheckType_CHECK_TYPE_TCP, "")
 	if out := once(t, to); out.health != passing || !strings.Contains(out.output, ": ok") {
 		t.Errorf("%+v", out)
@@ -365,10 +357,7 @@ func TestTCP(t *testing.T) {
 }
 
 func TestGRPC(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	service := grpchealth.NewServer()
 	service.SetServingStatus("shop", healthv1.HealthCheckResponse_NOT_SERVING)
 	s := grpc.NewServer()
@@ -559,10 +548,7 @@ func TestAddressFilter_Permit(t *testing.T) {
 // TCP checks may.
 func TestAddressFilter_OwnPorts(t *testing.T) {
 	var asked atomic.Int32
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	s := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		asked.Add(1)
 		_, _ = io.WriteString(w, "secret")

@@ -18,6 +18,7 @@ import (
 	"supercluster/auth"
 	"supercluster/internal/telemetry"
 	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/testio"
 )
 
 var (
@@ -79,20 +80,14 @@ func TestMetrics(t *testing.T) {
 		known[i.Name] = true
 	}
 	for _, pkg := range []string{"controller", "gateways"} { // another module, so it cannot be imported
-		source, err := os.ReadFile("../kubernetes/internal/" + pkg + "/metrics.go")
-		if err != nil {
-			t.Fatal(err)
-		}
+		source := testio.ReadFile(t, "../kubernetes/internal/"+pkg+"/metrics.go")
 		for _, name := range metricName.FindAllString(string(source), -1) {
 			known[name] = true
 		}
 	}
 	found := 0
 	for _, path := range documents(t) {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, path)
 		for _, name := range metricName.FindAllString(string(text), -1) {
 			if strings.HasPrefix(name, "supercluster_proxy_") {
 				continue // package proxy checks these
@@ -135,9 +130,7 @@ func comparePage(t *testing.T, want string) {
 	t.Helper()
 	const path = "../docs/metrics.md"
 	if *update {
-		if err := os.WriteFile(path, []byte(want), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, want)
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
 		t.Errorf("%s is not what a server registers (%v; run with -update to rewrite)", path, err)

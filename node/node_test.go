@@ -6,21 +6,19 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"supercluster/node/config"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testio"
 )
 
 func singleNode(t *testing.T, flags map[string][]string) config.Server {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "server.yaml")
-	if err := os.WriteFile(file, []byte("node: n1\nmembers: {n1: '127.0.0.1:8300'}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, file, "node: n1\nmembers: {n1: '127.0.0.1:8300'}\n")
 	flags["data-dir"] = []string{t.TempDir()}
 	c, _, err := LoadConfig(file, flags)
 	if err != nil {

@@ -15,15 +15,13 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/node/config"
+	"supercluster/test/testutil/testio"
 )
 
 // serving serves on a free port, and gives its address and what ends it.
 func serving(t *testing.T, serve func(context.Context, net.Listener) error) (address string, stop func()) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- serve(ctx, l) }()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"supercluster/proxy/internal/filter/limit"
 	"supercluster/proxy/internal/overview"
 	"supercluster/proxy/internal/stats"
+	"supercluster/test/testutil/testio"
 )
 
 var metricName = regexp.MustCompile(`\bsupercluster_proxy_[a-z0-9_]+`)
@@ -28,10 +28,7 @@ func TestDocs_NameRegisteredMetrics(t *testing.T) {
 	top, _ := filepath.Glob("../docs/*.md")
 	nested, _ := filepath.Glob("../docs/*/*.md")
 	for _, path := range slices.Concat(top, nested, []string{"../docs/alerts.yaml", "../README.md"}) {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, path)
 		for _, name := range metricName.FindAllString(string(text), -1) {
 			found++
 			if !known[name] {

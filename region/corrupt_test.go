@@ -11,6 +11,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testio"
 )
 
 // A replica that stops for a reason like these leaves goroutines that wait for the end of the process, so the test
@@ -65,9 +66,7 @@ func stopByEntry(t *testing.T, kind string) {
 func TestForeignSettingsAreRefused(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	if err := os.WriteFile(filepath.Join(dir, "dragonboat-soft-settings.json"), []byte(`{"StreamConnections":1}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, filepath.Join(dir, "dragonboat-soft-settings.json"), `{"StreamConnections":1}`)
 	m := run(t, Config{
 		Region: "dev", Node: "dev", Members: map[string]string{"dev": freeAddress(t)}, DataDir: filepath.Join(dir, "data"), Dev: true,
 	})

@@ -12,16 +12,14 @@ import (
 
 	"supercluster/region/record"
 	"supercluster/region/roster"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
 // A new replica needs time to start, however long the leader has been in office.
 func TestGroup_SilenceCountsFromAdmission(t *testing.T) {
 	const replaceAfter = 2 * time.Second
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := testio.Listen(t)
 	r, err := New(Config{
 		Region: "group", ID: [16]byte{1}, Node: "n1@a", Members: map[string]string{"n1@a": listener.Addr().String()},
 		DataDir: t.TempDir(), Listener: listener, Bootstrap: true, ElectionTimeout: time.Second,

@@ -10,6 +10,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testio"
 )
 
 func devRegion(t testing.TB, dir string, tuning ...Tuning) *member {
@@ -89,15 +90,10 @@ func TestDev_RegionID(t *testing.T) {
 	}
 	// The folder does not know yet what the log says.
 	path := filepath.Join(dir, "identity.json")
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := testio.ReadFile(t, path)
 	data = []byte(strings.Replace(string(data), "07000000000000000000000000000000", "", 1))
 	data = regexp.MustCompile(`"crc32c": "[0-9a-f]+"`).ReplaceAll(data, []byte(`"crc32c": ""`))
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, data)
 	if err := run(t, cfg).wait(t, 10*time.Second); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "the region has id 07") {
 		t.Errorf("another id than the log's: %v", err)
 	}

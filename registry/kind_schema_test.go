@@ -3,7 +3,6 @@ package registry_test
 import (
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,15 +10,14 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/format"
+	"supercluster/test/testutil/testio"
 )
 
 func TestSchema_Refused(t *testing.T) {
 	web := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the server asks an address that a schema names") }))
 	defer web.Close()
 	file := filepath.Join(t.TempDir(), "a.json")
-	if err := os.WriteFile(file, []byte("true"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, file, "true")
 	for document, want := range map[string]string{
 		`{"type": "objekt"}`:                 "/type",
 		`{"$ref": "` + web.URL + `/a.json"}`: "a $ref must point inside the document",

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 const index = `<!doctype html><script type="module" crossorigin src="/ui/assets/index-AbC123.js"></script>`
@@ -29,9 +31,7 @@ func write(t *testing.T, dir, name, content string) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, content)
 }
 
 func TestHandler_Paths(t *testing.T) {
@@ -102,10 +102,7 @@ func TestHandler_RevalidatesAndCompresses(t *testing.T) {
 }
 
 func TestHandler_ServesTheEmbeddedFiles(t *testing.T) {
-	want, err := os.ReadFile("dist/index.html")
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testio.ReadFile(t, "dist/index.html")
 	h := New(Config{})
 	if w := get(h, "GET", "/ui/services"); w.Body.String() != string(want) {
 		t.Errorf("%d %s", w.Code, w.Body)

@@ -3,7 +3,6 @@ package waf
 import (
 	"encoding/base64"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testio"
 	"supercluster/waf/rules"
 	"supercluster/waf/samples"
 )
@@ -21,9 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func readFiles(t *testing.T, files map[string]string) (*rules.Set, error) {
 	dir := t.TempDir()
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, filepath.Join(dir, name), text)
 	}
 	return ReadRuleSet(filepath.Join(dir, "main.conf"))
 }

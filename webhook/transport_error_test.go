@@ -4,18 +4,16 @@ package webhook
 
 import (
 	"bufio"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"supercluster/test/testutil/testio"
 )
 
 func TestSend_DoesNotRepeatWhatAnotherProtocolSends(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := testio.Listen(t)
 	defer func() { _ = listener.Close() }()
 	go func() {
 		conn, err := listener.Accept()

@@ -1,7 +1,6 @@
 package xds
 
 import (
-	"net"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -12,11 +11,12 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	xdsclient "google.golang.org/grpc/xds"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"supercluster/test/testutil/testgrpc"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -92,10 +92,7 @@ func TestGRPC_AcceptsTheGoldenFiles(t *testing.T) {
 // ask makes a client fetch all resources and waits for its answers.
 func (s *oneOfEach) ask(t *testing.T) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	g := grpc.NewServer()
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(g, s)
 	var serving sync.WaitGroup
@@ -109,11 +106,7 @@ func (s *oneOfEach) ask(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := grpc.NewClient("xds:///web", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithResolvers(resolver))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	conn := testgrpc.Dial(t, "xds:///web", grpc.WithResolvers(resolver))
 	conn.Connect()
 	wait.For(t, patience, "a verdict on every type", func() bool {
 		accepted, rejected := s.verdict()

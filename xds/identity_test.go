@@ -22,6 +22,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -79,7 +80,7 @@ func (s *running) subscribeSecrets(t *testing.T, delta bool, claims string) secr
 	s.awaitPublished(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
-	ads, names, nonce := discoveryv3.NewAggregatedDiscoveryServiceClient(testxds.Dial(t, s.address)), []string{
+	ads, names, nonce := discoveryv3.NewAggregatedDiscoveryServiceClient(testgrpc.Dial(t, s.address)), []string{
 		resources.WorkloadSecret, resources.RootsSecret,
 	}, ""
 	detail := func(reason string) *statuspb.Status {

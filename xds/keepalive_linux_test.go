@@ -9,9 +9,11 @@ import (
 
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"supercluster/test/testutil/testgrpc"
+	"supercluster/test/testutil/testio"
 )
 
 // accepting reports each connection that it accepts. They stay TCP connections, since gRPC sets the socket option on
@@ -34,10 +36,7 @@ func (l *accepting) Accept() (net.Conn, error) {
 // stays closed that long, even if the client is alive and only waits for a processor. With 10 s, some of a thousand
 // clients that load at once on two cores lose their connection and have to load everything again.
 func TestServerOptions_KernelToleratesSlowClient(t *testing.T) {
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	inner := testio.Listen(t)
 	l := &accepting{Listener: inner, accepted: make(chan *net.TCPConn, 1)}
 	g := grpc.NewServer(ServerOptions()...)
 	healthpb.RegisterHealthServer(g, health.NewServer())
@@ -45,10 +44,7 @@ func TestServerOptions_KernelToleratesSlowClient(t *testing.T) {
 	serving.Go(func() { _ = g.Serve(l) })
 	defer serving.Wait()
 	defer g.Stop()
-	conn, err := grpc.NewClient(inner.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := testgrpc.Dial(t, inner.Addr().String())
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

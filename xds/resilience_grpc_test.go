@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -36,10 +37,7 @@ func (a answering) Check(ctx context.Context, _ *healthpb.HealthCheckRequest) (*
 // serveCalls starts a gRPC server and returns its port.
 func serveCalls(t *testing.T, answer func(context.Context) error) int {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	g := grpc.NewServer()
 	healthpb.RegisterHealthServer(g, answering{answer: answer})
 	var serving sync.WaitGroup

@@ -17,6 +17,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
@@ -38,7 +39,7 @@ func (s *running) withCertificate(t *testing.T, service, version string) func() 
 	s.awaitPublished(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
-	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(testxds.Dial(t, s.address)).DeltaAggregatedResources(ctx)
+	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(testgrpc.Dial(t, s.address)).DeltaAggregatedResources(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +139,7 @@ func TestResume_TheTimeToSubscribeStartsAfterAdmission(t *testing.T) {
 			return record.Positions{}
 		}
 	})
-	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	stream := testxds.OpenDelta(t, testgrpc.Dial(t, s.address))
 	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
@@ -21,7 +22,7 @@ type sotwStream = discoveryv3.AggregatedDiscoveryService_StreamAggregatedResourc
 
 func TestFailover_RelayedClientLeavesAServerThatCannotCommit(t *testing.T) {
 	f := newFailoverRig(t)
-	ads := discoveryv3.NewAggregatedDiscoveryServiceClient(testxds.Dial(t, f.address))
+	ads := discoveryv3.NewAggregatedDiscoveryServiceClient(testgrpc.Dial(t, f.address))
 	open := func(relay string, want codes.Code) sotwStream {
 		t.Helper()
 		node := failoverHello("dc1", resources.MetadataRole, "grpc", resources.MetadataRelay, relay).GetNode()
@@ -50,7 +51,7 @@ func TestFailover_RelayedClientLeavesAServerThatCannotCommit(t *testing.T) {
 
 // openRelayed opens the stream of a running client.
 func (f *failoverRig) openRelayed(node *corev3.Node, r *discoveryv3.DiscoveryRequest) (sotwStream, *discoveryv3.DiscoveryResponse, error) {
-	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(testxds.Dial(f.t, f.address)).StreamAggregatedResources(f.t.Context())
+	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(testgrpc.Dial(f.t, f.address)).StreamAggregatedResources(f.t.Context())
 	if err != nil {
 		f.t.Fatal(err)
 	}

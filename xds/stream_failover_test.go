@@ -23,6 +23,7 @@ import (
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
@@ -120,7 +121,7 @@ func holding(t resources.Type, name string) *discoveryv3.DeltaDiscoveryRequest {
 }
 
 func (f *failoverRig) open(requests ...*discoveryv3.DeltaDiscoveryRequest) testxds.DeltaStream {
-	stream := testxds.OpenDelta(f.t, testxds.Dial(f.t, f.address))
+	stream := testxds.OpenDelta(f.t, testgrpc.Dial(f.t, f.address))
 	for _, r := range requests {
 		_ = stream.Send(r) // Recv has the reason
 	}

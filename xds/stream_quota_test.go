@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 )
@@ -22,7 +23,7 @@ func TestStream_CountsTowardTheTenantQuota(t *testing.T) {
 			return func() { taken.Store(false) }, nil
 		}
 	})
-	conn := testxds.Dial(t, s.address)
+	conn := testgrpc.Dial(t, s.address)
 	first := testxds.OpenDelta(t, conn)
 	if err := first.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)

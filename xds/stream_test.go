@@ -11,7 +11,6 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/structpb"
 
@@ -19,6 +18,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
@@ -98,7 +98,7 @@ func TestStream_Refusals(t *testing.T) {
 					tt.edit(c)
 				}
 			})
-			conn := testxds.Dial(t, s.address)
+			conn := testgrpc.Dial(t, s.address)
 			if tt.name == "too fast" || tt.name == "too many" {
 				first := testxds.OpenDelta(t, conn)
 				if err := first.Send(testxds.Hello(nil)); err != nil {
@@ -163,7 +163,7 @@ func TestStream_WaitsForRecentWrites(t *testing.T) {
 			return record.Positions{Data: 1 << 40}
 		}
 	})
-	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	stream := testxds.OpenDelta(t, testgrpc.Dial(t, s.address))
 	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -183,11 +183,8 @@ func TestStream_AClientThatNeverReadsIsEnded(t *testing.T) {
 		r.Register(t, serviceName(n), 9000)
 	}
 	s := start(t, r, func(c *Config) { c.Limits.Send = 300 * time.Millisecond })
-	conn, err := grpc.NewClient(s.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn := testgrpc.Dial(t, s.address,
 		grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(64<<10))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer conn.Close()
 	stream := testxds.OpenDelta(t, conn)
 	first := testxds.Hello(func(f map[string]*structpb.Value) {
@@ -208,7 +205,7 @@ func TestStream_AClientThatNeverReadsIsEnded(t *testing.T) {
 		}
 	}
 	wait.For(t, patience, "the stream is ended", func() bool { return s.stats.stalled.Load() > 0 && len(s.Proxies()) == 0 })
-	other := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	other := testxds.OpenDelta(t, testgrpc.Dial(t, s.address))
 	if err := other.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -222,7 +219,7 @@ func TestStream_AClientThatNeverAcknowledgesIsEnded(t *testing.T) {
 	var err error
 	// On a busy machine, the limit can pass before the first response is written.
 	wait.For(t, patience, "a stream that receives a response", func() bool {
-		stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+		stream := testxds.OpenDelta(t, testgrpc.Dial(t, s.address))
 		if err := stream.Send(testxds.Hello(nil)); err != nil {
 			t.Fatal(err)
 		}
@@ -237,7 +234,7 @@ func TestStream_AClientThatNeverAcknowledgesIsEnded(t *testing.T) {
 
 func TestStream_ProxiesShowsRejections(t *testing.T) {
 	s := start(t, shop(t))
-	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	stream := testxds.OpenDelta(t, testgrpc.Dial(t, s.address))
 	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -287,7 +284,7 @@ func TestStream_ManyClientsLeaveNothing(t *testing.T) {
 	s := start(t, shop(t), func(c *Config) { c.Limits.NewStreams = 100_000 })
 	conns := make([]grpc.ClientConnInterface, 8)
 	for i := range conns {
-		conns[i] = testxds.Dial(t, s.address)
+		conns[i] = testgrpc.Dial(t, s.address)
 	}
 	var all sync.WaitGroup
 	for i := range 1000 {
@@ -358,7 +355,7 @@ func visit(conn grpc.ClientConnInterface, i int) error {
 
 func TestServer_StoppingEndsStreams(t *testing.T) {
 	s := start(t, shop(t))
-	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	stream := testxds.OpenDelta(t, testgrpc.Dial(t, s.address))
 	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}

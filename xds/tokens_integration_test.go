@@ -22,6 +22,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/access"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/xds/resources"
 )
@@ -40,9 +41,7 @@ func TestGRPC_SendsAJWT(t *testing.T) {
 	dir, ca, r := t.TempDir(), testca.New(), newRegistry(t)
 	testca.Write(filepath.Join(dir, "ca"), ca.Certificate)
 	jwt := "e30." + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, time.Now().Add(time.Hour).Unix())) + ".c2ln"
-	if err := os.WriteFile(filepath.Join(dir, "jwt"), []byte(jwt+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, filepath.Join(dir, "jwt"), jwt+"\n")
 	r.AddNamespace(t, 1, "prod", 2)
 	r.Register(t, "web", testxds.GRPCBackend(t), func(in *pb.Instance) { in.Namespace = "prod" })
 	cfg := testConfig(t, r)

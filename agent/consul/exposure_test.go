@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -24,6 +23,7 @@ import (
 	"supercluster/api/consul/agents"
 	"supercluster/api/consul/endpoint"
 	"supercluster/test/testutil/testdns"
+	"supercluster/test/testutil/testio"
 )
 
 func TestExposure_WarnsUnlessTokensAreRequired(t *testing.T) {
@@ -49,9 +49,7 @@ func TestExposure_WarnsUnlessTokensAreRequired(t *testing.T) {
 
 func TestExposure_IsAskedFor(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.hcl")
-	if err := os.WriteFile(file, []byte(`client_addr = "0.0.0.0"`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, file, `client_addr = "0.0.0.0"`)
 	load := func(use, share bool) (*settings, error) {
 		return loadSettings(func() (agent.Consul, error) {
 			return agent.Consul{Node: "a", ConfigFiles: []string{file}, UseClientAddr: &use, ShareCredentials: &share}, nil

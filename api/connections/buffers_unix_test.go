@@ -20,6 +20,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -41,10 +42,7 @@ func securePair(t *testing.T, seed uint64) (client, server net.Conn) {
 	source := httptest.NewTLSServer(nil) // for its certificate
 	defer source.Close()
 	table := NewTable(1, slog.New(slog.DiscardHandler))
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := testio.Listen(t)
 	defer listener.Close()
 	socket, err := net.Dial("tcp", listener.Addr().String())
 	if err != nil {

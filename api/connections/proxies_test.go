@@ -9,13 +9,11 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 func TestTable_ProxiesLeaveRoomForOthers(t *testing.T) {
-	raw, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	raw := testio.Listen(t)
 	defer raw.Close()
 	table := NewTable(16, slog.New(slog.DiscardHandler))
 	l := table.Listener(raw)

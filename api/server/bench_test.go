@@ -5,7 +5,6 @@ package server
 import (
 	"bytes"
 	"context"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"syscall"
@@ -23,6 +22,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testio"
 )
 
 // benchRegion answers reads and writes without a store: what is left is the cost of the API.
@@ -183,10 +183,7 @@ func cpuTime(b *testing.B) time.Duration {
 
 func benchWire(b *testing.B, g *grpc.Server) {
 	b.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
+	lis := testio.Listen(b)
 	done := make(chan error, 1)
 	go func() { done <- g.Serve(lis) }()
 	conn, err := grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -234,10 +231,7 @@ func BenchmarkGateway(b *testing.B) {
 	s := benchServer(b)
 	b.Run("in-process", func(b *testing.B) { get(b, s.HTTP()) })
 	b.Run("over-a-connection", func(b *testing.B) {
-		lis, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			b.Fatal(err)
-		}
+		lis := testio.Listen(b)
 		g, done := s.newGRPC(), make(chan error, 1)
 		go func() { done <- g.Serve(lis) }()
 		conn, err := grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))

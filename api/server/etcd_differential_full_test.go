@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"supercluster/test/testutil/scale"
+	"supercluster/test/testutil/testio"
 )
 
 // SUPERCLUSTER_ETCD is the binary of bench/peer/etcd.
@@ -26,8 +27,6 @@ func TestEtcdDifferential_Live(t *testing.T) {
 		}
 	}
 	if *update {
-		if err := os.WriteFile(etcdRecording, []byte(strings.Join(recording, "\n")), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, etcdRecording, strings.Join(recording, "\n"))
 	}
 }

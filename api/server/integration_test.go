@@ -8,14 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testnode"
 	"supercluster/test/testutil/wait"
 )
@@ -123,10 +122,7 @@ func TestIntegration_HistoryCompactionDrain(t *testing.T) {
 func BenchmarkIntegration(b *testing.B) {
 	h := realNode(b)
 	h.put(b, benchGet.GetName(), string(benchPut.GetConfig().GetValue()))
-	conn, err := grpc.NewClient(h.conn.Target(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		b.Fatal(err)
-	}
+	conn := testgrpc.Dial(b, h.conn.Target())
 	defer conn.Close()
 	client := pb.NewConfigServiceClient(conn)
 	for _, bb := range []struct {

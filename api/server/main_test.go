@@ -19,6 +19,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testio"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -76,10 +77,7 @@ func newHarness(t testing.TB, change ...func(*Config)) *harness {
 // serve runs the server's gRPC side on a socket and its HTTP side in a test server.
 func (h *harness) serve(t testing.TB) {
 	t.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	lis := testio.Listen(t)
 	web, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -30,6 +30,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/limits/rule"
+	"supercluster/test/testutil/testio"
 )
 
 // TestMatrix calls every method over gRPC and HTTP as each of matrixCallers, and compares the
@@ -70,10 +71,7 @@ func wantMatrix(t *testing.T, golden string, furtherCallers, lines []string) {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testio.ReadFile(t, golden)
 	if string(want) != got {
 		changed := slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(string(want), line+"\n") })
 		t.Errorf("the matrix differs from %s (review it, then run with -update):\n%s\n%s", golden, header, strings.Join(changed, "\n"))

@@ -34,6 +34,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testio"
 )
 
 var update = flag.Bool("update", false, "write golden files")
@@ -173,10 +174,7 @@ func TestAuthorization_Matrix(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testio.ReadFile(t, golden)
 	if !bytes.Equal(want, b.Bytes()) {
 		t.Errorf("the matrix changed (review it, then -update):\n%s", b.String())
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testio"
 )
 
 // step is a call in the shop and what must come of it.
@@ -330,10 +330,7 @@ func TestPermissions_ComeBeforeHomes(t *testing.T) {
 
 // The reference has a table row for every method, which names the verb and the kind of its row.
 func TestPermissions_AreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/permissions.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := testio.ReadFile(t, "../../docs/reference/permissions.md")
 	s := withADS(t)
 	for _, r := range append(s.declaredRows(), s.etcdRows()...) {
 		service, _, _ := strings.Cut(r.fullName[strings.LastIndexByte(r.fullName, '.')+1:], "/")

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 )
 
 // BenchmarkSubscribe measures the time from a write until every subscriber has it. Each subscriber
@@ -25,12 +25,8 @@ func BenchmarkSubscribe(b *testing.B) {
 			var pending sync.WaitGroup
 			pending.Add(n)
 			for range n {
-				conn, err := grpc.NewClient(h.conn.Target(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+				conn := testgrpc.Dial(b, h.conn.Target(),
 					grpc.WithInitialWindowSize(1<<20), grpc.WithInitialConnWindowSize(1<<20))
-				if err != nil {
-					b.Fatal(err)
-				}
-				b.Cleanup(func() { _ = conn.Close() })
 				stream, err := pb.NewSubscriptionServiceClient(conn).Subscribe(ctx, &pb.SubscribeRequest{Targets: []*pb.SubscribeTarget{configNames("a")}})
 				if err != nil {
 					b.Fatal(err)

@@ -10,10 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 )
 
 const (
@@ -68,11 +66,7 @@ func floodedNode(b *testing.B) (quotaHarness, pb.ConfigServiceClient) {
 	}
 	h := &harness{Server: s}
 	h.serve(b)
-	conn, err := grpc.NewClient(h.conn.Target(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { _ = conn.Close() })
+	conn := testgrpc.Dial(b, h.conn.Target())
 	return withTwoTenants(b, h), pb.NewConfigServiceClient(conn)
 }
 

@@ -25,6 +25,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/wait"
 )
 
@@ -180,11 +181,8 @@ func TestWatch_Refusals(t *testing.T) {
 // A client that never reads is ended with the revision to resume from, and costs the server nothing afterwards.
 func TestWatch_AClientThatNeverReads(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.Limits.SendTimeout = 300 * time.Millisecond })
-	conn, err := grpc.NewClient(h.conn.Target(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn := testgrpc.Dial(t, h.conn.Target(),
 		grpc.WithInitialWindowSize(64<<10), grpc.WithInitialConnWindowSize(64<<10))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer conn.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

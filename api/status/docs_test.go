@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/errors.md from the table")
@@ -22,10 +23,7 @@ func TestDocs_ListEveryKind(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got, err := os.ReadFile(docsPath)
-	if err != nil {
-		t.Fatal(err)
-	}
+	got := testio.ReadFile(t, docsPath)
 	if !bytes.Equal(got, want) {
 		t.Error("docs/reference/errors.md is out of date: go test ./api/status -update")
 	}

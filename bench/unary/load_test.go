@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"supercluster/bench/unary"
+	"supercluster/test/testutil/testio"
 )
 
 // raw is a codec that passes bytes.
@@ -40,10 +40,7 @@ var _ encoding.CodecV2 = raw{}
 // serve starts a gRPC server that answers every method with what answer gives, and tells its address.
 func serve(t *testing.T, answer func(method string, request []byte) ([]byte, error)) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	s := grpc.NewServer(grpc.ForceServerCodecV2(raw{}), grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		method, _ := grpc.MethodFromServerStream(stream)
 		var request []byte
@@ -129,10 +126,7 @@ func TestLoad_BadAnswersAreErrors(t *testing.T) {
 // sent before the answer if early, and says why.
 func resetting(t *testing.T, early bool, why http2.ErrCode) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	t.Cleanup(func() { _ = l.Close() })
 	go func() {
 		socket, err := l.Accept()

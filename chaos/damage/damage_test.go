@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+
+	"supercluster/test/testutil/testio"
 )
 
 func folder(t *testing.T) string {
@@ -23,9 +25,7 @@ func folder(t *testing.T) string {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte("what is in "+name), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, "what is in "+name)
 	}
 	return dir
 }
@@ -100,9 +100,7 @@ func TestEndOf_ZerosBehindARaftLog(t *testing.T) {
 	file := append(bytes.Clone(record), make([]byte, 1<<20)...)
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 20 {
-		if err := os.WriteFile(path, file, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, file)
 		if size, err := Size(dir, RaftLog); err != nil || size != int64(len(record)) {
 			t.Fatalf("%d bytes, not %d, %v", size, len(record), err)
 		}
@@ -110,9 +108,7 @@ func TestEndOf_ZerosBehindARaftLog(t *testing.T) {
 		if err != nil || torn.At != int64(len(record)) {
 			t.Fatalf("%+v, %v", torn, err)
 		}
-		if err := os.WriteFile(path, file, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, file)
 		if c, err := Flip(dir, random); err != nil || c.At >= int64(len(record)) {
 			t.Fatalf("%+v, %v", c, err)
 		}

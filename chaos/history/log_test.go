@@ -2,11 +2,12 @@ package history
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 func TestLogIsReadAgain(t *testing.T) {
@@ -61,9 +62,7 @@ func TestBrokenHistoriesAreRefused(t *testing.T) {
 		"values lacked": `{"type":"invoke","id":1,"call":{"kind":"get","steps":[{"do":"get","key":"a"}]}}` + "\n" + `{"type":"ok","id":1,"answer":{}}`,
 	} {
 		path := filepath.Join(t.TempDir(), "history.jsonl")
-		if err := os.WriteFile(path, []byte(text+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, text+"\n")
 		lines, err := Read(path)
 		if err == nil {
 			_, err = Operations(lines)

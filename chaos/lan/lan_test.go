@@ -7,15 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
 // Two servers talk through the network; what goes one way is held back, the other way goes on, and nothing is lost.
 func TestHold(t *testing.T) {
-	echo, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	echo := testio.Listen(t)
 	defer echo.Close()
 	got := make(chan net.Conn, 4)
 	go func() {

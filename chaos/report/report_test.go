@@ -2,7 +2,6 @@ package report
 
 import (
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"supercluster/chaos/check"
 	"supercluster/chaos/history"
 	"supercluster/chaos/schedule"
+	"supercluster/test/testutil/testio"
 )
 
 // run is a history of a second with some writes, watched, and one fault.
@@ -86,10 +86,7 @@ func TestReportIsWritten(t *testing.T) {
 	if err := r.Save(path); err != nil {
 		t.Fatal(err)
 	}
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := testio.ReadFile(t, path)
 	var again Report
 	if err := json.Unmarshal(b, &again); err != nil || again.Checked != 150 || len(again.Faults) != 1 || again.Faults[0].Evidence == "" {
 		t.Errorf("the saved report says %+v (%v)", again, err)

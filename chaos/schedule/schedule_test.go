@@ -3,10 +3,11 @@ package schedule
 import (
 	"bytes"
 	"flag"
-	"os"
 	"path/filepath"
 	"reflect"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
@@ -32,20 +33,12 @@ func TestGolden(t *testing.T) {
 	if err := p.Save(path); err != nil {
 		t.Fatal(err)
 	}
-	got, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	got := testio.ReadFile(t, path)
 	golden := filepath.Join("testdata", "seed7.json")
 	if *update {
-		if err := os.WriteFile(golden, got, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, golden, got)
 	}
-	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testio.ReadFile(t, golden)
 	if !bytes.Equal(got, want) {
 		t.Errorf("seed 7 gives another plan than it did: saved plans stay, but seeds that people wrote down do not mean the same any more\n%s", got)
 	}

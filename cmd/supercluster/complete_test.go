@@ -2,11 +2,11 @@ package main
 
 import (
 	"bytes"
-	"net"
 	"strings"
 	"testing"
 
 	"supercluster/registry"
+	"supercluster/test/testutil/testio"
 )
 
 // complete returns what a shell offers at the end of a line, followed by FILES if it also offers file names.
@@ -69,10 +69,7 @@ func TestCompletion_WithoutAServer(t *testing.T) {
 }
 
 func TestCompletion_SilentServer(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	defer func() { _ = l.Close() }()
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	if got := complete(t, "lookup --timeout 1h --server "+l.Addr().String()+" "); got != "" {

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testio"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated part of docs/reference/cli.md")
@@ -45,10 +45,7 @@ func TestDocs(t *testing.T) {
 	const path, begin, end = "../../docs/reference/cli.md", "<!-- commands: begin -->\n", "<!-- commands: end -->\n"
 	var want strings.Builder
 	testcli.Walk(tree(), func(c *cobra.Command) { describe(&want, c) })
-	doc, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	doc := testio.ReadFile(t, path)
 	before, rest, ok := strings.Cut(string(doc), begin)
 	old, after, ok2 := strings.Cut(rest, end)
 	switch {
@@ -58,9 +55,7 @@ func TestDocs(t *testing.T) {
 	case !*update:
 		t.Fatalf("%s: the list of commands is old (run with -update to rewrite)", path)
 	default:
-		if err := os.WriteFile(path, []byte(before+begin+want.String()+end+after), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, before+begin+want.String()+end+after)
 	}
 }
 

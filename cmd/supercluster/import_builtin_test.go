@@ -20,6 +20,7 @@ import (
 	"supercluster/registry"
 	"supercluster/test/testutil/fuzzing"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testio"
 	"supercluster/xds/envoyconf"
 )
 
@@ -46,9 +47,7 @@ func TestImportBuiltin_CorpusPassesCheck(t *testing.T) {
 		for _, seed := range fuzzing.SeedsIn(t, "../../migrate/"+c.format, c.pattern) {
 			for _, frame := range c.frames {
 				config := strings.Replace(frame, "@", seed, 1)
-				if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				testio.WriteFile(t, file, config)
 				r, err := c.convert(file, conversion.Options{Root: root, Builtin: true})
 				if err != nil || r.IsEmpty() || len(r.Documents) == 0 {
 					continue

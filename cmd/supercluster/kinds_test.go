@@ -12,6 +12,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testio"
 )
 
 func TestKindReference_EveryKindHasAPage(t *testing.T) {
@@ -29,10 +30,7 @@ func TestKindReference_EveryKindHasAPage(t *testing.T) {
 func TestApplySchema_IsPrinted(t *testing.T) {
 	t.Setenv("SUPERCLUSTER_SERVER", nowhere)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	want, err := os.ReadFile(testcli.ApplySchemaFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testio.ReadFile(t, testcli.ApplySchemaFile)
 	var out, errOut bytes.Buffer
 	if code := run(t.Context(), []string{"apply", "--schema"}, nil, &out, &errOut); code != 0 || !bytes.Equal(out.Bytes(), want) {
 		t.Errorf("exit %d, %q: printed %d bytes, want the %d of %s", code, errOut.String(), out.Len(), len(want), testcli.ApplySchemaFile)
@@ -62,10 +60,7 @@ func TestApplySchema_AcceptsTheDocs(t *testing.T) {
 	}
 	found := 0
 	for _, page := range pages {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, page)
 		for _, m := range yamlInDocs.FindAllStringSubmatch(string(text), -1) {
 			block := strings.ReplaceAll("\n"+m[2], "\n"+m[1], "\n")
 			if !kindLine.MatchString(block) || strings.Contains(block, "\napiVersion: ") { // a Kubernetes manifest

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/telemetry/otlp"
+	"supercluster/test/testutil/testio"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -131,10 +131,7 @@ func (c *collector) Export(_ context.Context, r *coltrace.ExportTraceServiceRequ
 }
 
 func TestTraces_AreFlushedAtTheEnd(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := testio.Listen(t)
 	server := grpc.NewServer()
 	c := &collector{names: make(chan string, 1)}
 	coltrace.RegisterTraceServiceServer(server, c)

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -25,18 +26,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // fixture returns a file that testdata/generate.sh has made with a version of etcd.
 func fixture(t *testing.T, version string) []byte {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join("testdata", version+".db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return data
+	return testio.ReadFile(t, filepath.Join("testdata", version+".db"))
 }
 
 func save(t *testing.T, path string, data []byte) string {
 	t.Helper()
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, data)
 	return path
 }
 

@@ -4,7 +4,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testio"
 )
 
 const apiGroup = "gateway.networking.k8s.io"
@@ -47,9 +47,7 @@ var plain = edge("{name: h, protocol: HTTP, port: 80}")
 func importText(t *testing.T, text string) (*conversion.Result, error) {
 	t.Helper()
 	directory := t.TempDir()
-	if err := os.WriteFile(filepath.Join(directory, "in.yaml"), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, filepath.Join(directory, "in.yaml"), text)
 	r, err := Import(directory, conversion.Options{})
 	if err != nil {
 		return nil, err

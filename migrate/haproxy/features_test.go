@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"supercluster/api/document"
 	"supercluster/migrate/conversion"
+	"supercluster/test/testutil/testio"
 )
 
 func authorityPEM(t *testing.T) string {
@@ -38,9 +38,7 @@ func TestImport_Features(t *testing.T) {
 		"ca.pem": authorityPEM(t), "sites.lst": "# sites\n/a.pem\n/b.pem [alpn h2] *.test !b.test\n/c.pem", "mixed.lst": "/a.pem [verify\trequired]\n",
 		"sorry.http": "HTTP/1.0 503 Unavailable\r\nContent-Type: text/plain\r\n\r\nsorry", "gone.http": "HTTP/1.0 502 Bad\r\n\r\ngone",
 	} {
-		if err := os.WriteFile(filepath.Join(root, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, filepath.Join(root, name), content)
 	}
 	const (
 		second = "server b 10.0.0.2:80 check\n "
@@ -126,9 +124,7 @@ func TestImport_Features(t *testing.T) {
 		"TLS with a name":          {hello + "tcp-request content accept if tls\n use_backend tls if tls { req.ssl_sni a.test }", `hosts: \[a.test\]`, "", 0},
 	} {
 		file := filepath.Join(root, "haproxy.cfg")
-		if err := os.WriteFile(file, []byte(c.config), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, file, c.config)
 		result, err := Import(file, conversion.Options{Root: root})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)

@@ -3,7 +3,6 @@ package haproxy
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 	"supercluster/test/testutil/scale"
+	"supercluster/test/testutil/testio"
 )
 
 func forBuiltin(o *conversion.Options) { o.Builtin = true }
@@ -22,9 +22,7 @@ func forBuiltin(o *conversion.Options) { o.Builtin = true }
 func importText(t *testing.T, config string, changes ...func(*conversion.Options)) (*conversion.Result, error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, file, config)
 	o := conversion.Options{Root: filepath.Dir(file), Env: func(name string) (string, bool) { return "8080", name == "PORT" }}
 	for _, change := range changes {
 		change(&o)
@@ -166,9 +164,7 @@ func TestImport_ReadsADirectoryAndListsUnderTheRoot(t *testing.T) {
 		"1.cfg": "defaults\n mode http", "2.cfg": "frontend f\n bind :80\n use_backend b if { hdr(host) -f /hosts.lst }", "3.cfg": "backend b\n server a b:1",
 		"hosts.lst": "\xef\xbb\xbfa.test\r\n", "notes.txt": `"`,
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, filepath.Join(dir, name), content)
 	}
 	result, err := Import(dir, conversion.Options{Root: dir})
 	if err != nil || !slices.ContainsFunc(result.Documents, func(d *conversion.Document) bool {

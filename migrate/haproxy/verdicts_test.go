@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
+	"supercluster/test/testutil/testio"
 )
 
 // outcomes returns the listeners and the status or service of each route, in order.
@@ -83,9 +83,7 @@ func TestImport_ReadsAPasswordAfterTheGroups(t *testing.T) {
 func TestImport_StatesThatAFlagAlsoAppliesToEarlierFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{"a.cfg": web + "http-request deny unless { req.fhdr(x-a) -f a.lst -i b }", "a.lst": "a"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, filepath.Join(dir, name), content)
 	}
 	result, err := Import(dir, conversion.Options{})
 	if err != nil || !strings.Contains(result.Directives[5].Note(), "`-i`") {
@@ -118,9 +116,7 @@ func TestImport_CountsTheRulesOfAMapAsWork(t *testing.T) {
 	// No request reaches the second rule, so nothing but its conversion counts.
 	config := web + "http-request deny\n http-request set-header X-A %[path,map(a.map)]"
 	for name, content := range map[string]string{"a.cfg": config, "a.map": entries.String()} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, filepath.Join(dir, name), content)
 	}
 	if _, err := Import(dir, conversion.Options{}); !strings.Contains(fmt.Sprint(err), "steps to convert") {
 		t.Errorf("got %v", err)

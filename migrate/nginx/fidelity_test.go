@@ -1,7 +1,6 @@
 package nginx
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/migrate/conversion"
+	"supercluster/test/testutil/testio"
 )
 
 func TestImport_ReplacesTheContentTypes(t *testing.T) {
@@ -30,10 +30,7 @@ func TestImport_ReplacesTheContentTypes(t *testing.T) {
 }
 
 func TestBuiltInExtensions_AreThoseOfTheGateway(t *testing.T) {
-	script, err := os.ReadFile("../../xds/httpfilters/content/types.lua")
-	if err != nil {
-		t.Fatal(err)
-	}
+	script := testio.ReadFile(t, "../../xds/httpfilters/content/types.lua")
 	var want []string
 	for line := range strings.Lines(string(script)) {
 		if words := strings.Fields(line); len(words) > 1 && mediaType().MatchString(words[0]) {

@@ -3,7 +3,6 @@ package nginx
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 	"supercluster/test/testutil/scale"
+	"supercluster/test/testutil/testio"
 )
 
 type generator struct{ *rand.Rand }
@@ -78,9 +78,7 @@ func TestImport_RandomConfigurationsGetVerdictsAndApply(t *testing.T) {
 			at := g.IntN(len(config))
 			config = config[:at] + g.one("{ ¦ } ¦ ; ¦ \" ¦ # ¦ \\ ¦ $ ¦ \xff") + config[at+1:]
 		}
-		if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, file, config)
 		result, err := Import(file, conversion.Options{})
 		if err == nil {
 			accepted++

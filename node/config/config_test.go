@@ -3,7 +3,6 @@ package config
 import (
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")
@@ -20,14 +20,9 @@ var update = flag.Bool("update", false, "rewrite golden files")
 func golden(t *testing.T, path string, got []byte) {
 	t.Helper()
 	if *update {
-		if err := os.WriteFile(path, got, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, got)
 	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testio.ReadFile(t, path)
 	if string(got) != string(want) {
 		t.Errorf("%s differs (run with -update to rewrite):\n%s", path, got)
 	}
@@ -36,9 +31,7 @@ func golden(t *testing.T, path string, got []byte) {
 func write(t *testing.T, name, content string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, content)
 	return path
 }
 
@@ -77,9 +70,7 @@ func TestLoad_AnyTextSurvivesPrinting(t *testing.T) {
 			t.Fatal(err)
 		}
 		path := filepath.Join(dir, "c.yaml")
-		if err := os.WriteFile(path, printed, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, printed)
 		again, _, err := Load(Sources{File: path})
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, printed)
@@ -379,10 +370,7 @@ func TestDocs(t *testing.T) {
 		}
 		fmt.Fprintf(&table, "| `%s` | `--%s` | `%s` | %s | %s |\n", f.Key, f.Flag, EnvName(f.Key), value, f.Doc)
 	}
-	doc, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	doc := testio.ReadFile(t, path)
 	before, rest, ok := strings.Cut(string(doc), begin)
 	old, after, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
@@ -394,9 +382,7 @@ func TestDocs(t *testing.T) {
 	if !*update {
 		t.Fatalf("%s: the table of keys is old (run with -update to rewrite)", path)
 	}
-	if err := os.WriteFile(path, []byte(before+begin+table.String()+end+after), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, before+begin+table.String()+end+after)
 }
 
 func TestNearest(t *testing.T) {
@@ -415,10 +401,7 @@ func TestNearest(t *testing.T) {
 }
 
 func FuzzFile(f *testing.F) {
-	seed, err := os.ReadFile("testdata/full.yaml")
-	if err != nil {
-		f.Fatal(err)
-	}
+	seed := testio.ReadFile(f, "testdata/full.yaml")
 	f.Add(seed)
 	f.Add([]byte("{\"node\":\t1}"))
 	f.Add([]byte("listen: &a\n  http: *a\n"))

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 func TestPath(t *testing.T) {
@@ -36,9 +38,7 @@ func TestLoad_Home(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile(filepath.Join(home, "c.yaml"), []byte("data-dir: ~/a\ntls: {cert: ~/b}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, filepath.Join(home, "c.yaml"), "data-dir: ~/a\ntls: {cert: ~/b}\n")
 	s, _, err := Load(Sources{File: "~/c.yaml", Env: []string{"SUPERCLUSTER_TLS_KEY=~/c"}, Flags: map[string][]string{"identity-dir": {"~/d"}}})
 	if err != nil {
 		t.Fatal(err)

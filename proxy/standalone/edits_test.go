@@ -13,6 +13,7 @@ import (
 	"supercluster/api/document/docfile"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/test/testutil/testio"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -26,9 +27,7 @@ func routes(count int) (text string) {
 }
 
 func write(t testing.TB, path, text string) {
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, text)
 }
 
 func open(path string) (*Region, error) {

@@ -2,10 +2,11 @@ package archive
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 // The other sections of a credentials file have no effect on a profile.
@@ -14,9 +15,7 @@ func FuzzProfile(f *testing.F) {
 	f.Add("key = wrong\n[ default ]\n\u200bkey=\"c\"\x1a")
 	path := filepath.Join(f.TempDir(), "credentials")
 	f.Fuzz(func(t *testing.T, other string) {
-		if err := os.WriteFile(path, []byte("# start\n"+other+"\n[selected]\nkey = value\n[next]\n"+other), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, "# start\n"+other+"\n[selected]\nkey = value\n[next]\n"+other)
 		values, err := readProfile(path, "selected")
 		if err == nil && !strings.Contains(other, "selected") && !maps.Equal(values, map[string]string{"key": "value"}) {
 			t.Fatalf("got %q", values)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 func testHeader() Header {
@@ -140,14 +141,9 @@ func TestGolden(t *testing.T) {
 	const path = "testdata/v1.golden"
 	content := []byte(strings.Repeat("rows of the state\n", 40))
 	if os.Getenv("UPDATE_GOLDEN") != "" {
-		if err := os.WriteFile(path, made(t, content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, made(t, content))
 	}
-	file, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := testio.ReadFile(t, path)
 	got, r, err := readAll(file)
 	if err != nil || !bytes.Equal(got, content) || r.Header != testHeader() || r.Trailer.Rows != 7 {
 		t.Errorf("%q of %+v (%v)", got, r, err)

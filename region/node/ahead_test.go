@@ -15,6 +15,7 @@ import (
 
 	"supercluster/internal/base/chunks"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 // openAhead makes the file of a log on a file system.
@@ -213,9 +214,7 @@ func TestAhead_SyncsBeforeTheIndex(t *testing.T) {
 	appendTo(t, f, chunk(1, 1, 100))
 	index := strings.TrimSuffix(path, ".log")
 	for _, name := range []string{index + ".idxtmp", filepath.Join(filepath.Dir(path), "000002.idxtmp")} {
-		if err := os.WriteFile(name, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, name, "")
 	}
 	if err := a.Rename(filepath.Join(filepath.Dir(path), "000002.idxtmp"), filepath.Join(filepath.Dir(path), "000002.index")); err != nil || disk.syncs != 0 {
 		t.Errorf("the index of another log: %d syncs, %v", disk.syncs, err)
@@ -246,15 +245,10 @@ func zerosBehind(t *testing.T, dir string, tail ...byte) (logs map[string]int64)
 		if !strings.HasSuffix(path, ".log") {
 			continue
 		}
-		data, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		data := testio.ReadFile(t, path)
 		logs[path] = recordsOf(t, path)
 		data = append(append(data[:logs[path]], make([]byte, 100_000)...), tail...)
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, data)
 	}
 	return logs
 }

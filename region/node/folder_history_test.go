@@ -7,6 +7,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/region/roster"
+	"supercluster/test/testutil/testio"
 )
 
 // startOnce opens a folder and closes it again, after its node has been ready or not.
@@ -48,15 +49,10 @@ func TestHistoryFile_EveryChangedByteIsNoticed(t *testing.T) {
 	dir := t.TempDir()
 	startOnce(t, dir, true)
 	path := filepath.Join(dir, historyName)
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := testio.ReadFile(t, path)
 	for i := range data {
 		data[i] ^= 1
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, data)
 		if _, err := (&HistoryFile{dir: dir}).load(&identity{}); !fault.Is(err, fault.Corrupt) {
 			t.Errorf("%s: %v", data, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 func folderConfig(dir string) FolderConfig {
@@ -228,18 +229,13 @@ func TestHostID_IsStableAndAUUID(t *testing.T) {
 
 func write(t *testing.T, dir, name, text string) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, filepath.Join(dir, name), text)
 }
 
 func edit(t *testing.T, dir string, change func(map[string]any)) {
 	t.Helper()
 	begin(t, dir)
-	data, err := os.ReadFile(filepath.Join(dir, identityName))
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := testio.ReadFile(t, filepath.Join(dir, identityName))
 	id := map[string]any{}
 	if err := json.Unmarshal(data, &id); err != nil {
 		t.Fatal(err)
@@ -254,10 +250,7 @@ func edit(t *testing.T, dir string, change func(map[string]any)) {
 func TestFolder_EveryByteOfTheIdentityCounts(t *testing.T) {
 	dir := t.TempDir()
 	begin(t, dir)
-	data, err := os.ReadFile(filepath.Join(dir, identityName))
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := testio.ReadFile(t, filepath.Join(dir, identityName))
 	want, err := parseIdentity(dir, data)
 	if err != nil || want.Checksum == "" {
 		t.Fatalf("%+v, %v", want, err)

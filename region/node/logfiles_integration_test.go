@@ -6,12 +6,12 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 // Tan itself would take many of these as the end of the log.
@@ -21,10 +21,7 @@ func TestCheckLog_RefusesAChangedByte(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "raft")
 		writeLog(t, dir, inOrder)
 		for _, path := range logFiles(t, dir) {
-			data, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			data := testio.ReadFile(t, path)
 			end := len(data)
 			if strings.HasSuffix(path, ".log") {
 				end = int(recordsOf(t, path)) // behind it nothing is read
@@ -33,17 +30,13 @@ func TestCheckLog_RefusesAChangedByte(t *testing.T) {
 			for i := 0; i < end; i += 1 + random.IntN(step) {
 				broken := bytes.Clone(data)
 				broken[i] ^= 1 << random.IntN(8)
-				if err := os.WriteFile(path, broken, 0o600); err != nil {
-					t.Fatal(err)
-				}
+				testio.WriteFile(t, path, broken)
 				err := checkLog(dir)
 				if !fault.Is(err, fault.Corrupt) || !strings.Contains(fmt.Sprint(err), "keep this node stopped") {
 					t.Errorf("%s, byte %d of %d: %v", filepath.Base(path), i, len(data), err)
 				}
 			}
-			if err := os.WriteFile(path, data, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testio.WriteFile(t, path, data)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/lni/vfs"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 const logEntries = 60
@@ -120,9 +121,7 @@ func TestCheckLog_NamesAnEmptyFile(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "raft")
 	writeLog(t, dir, true)
 	for _, name := range []string{"NODEHOST.ID", hostFlag} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("something"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, filepath.Join(dir, name), "something")
 	}
 	for _, path := range logFiles(t, dir) {
 		data, err := os.ReadFile(path)
@@ -130,9 +129,7 @@ func TestCheckLog_NamesAnEmptyFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, nothing := range [][]byte{nil, make([]byte, len(data))} {
-			if err := os.WriteFile(path, nothing, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testio.WriteFile(t, path, nothing)
 			err := checkLog(dir)
 			if strings.HasSuffix(path, ".log") { // nothing may have been written to it: it is named when it does not read
 				err = startFault(dir, fault.Wrap(fault.Corrupt, err, "unexpected EOF"))
@@ -145,9 +142,7 @@ func TestCheckLog_NamesAnEmptyFile(t *testing.T) {
 				t.Errorf("%s with %d zeros: %v", filepath.Base(path), len(nothing), err)
 			}
 		}
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, data)
 	}
 	if err := checkLog(dir); err != nil || emptyLogs(dir) != "" {
 		t.Errorf("a log that is whole: %v%s", err, emptyLogs(dir))
@@ -160,9 +155,7 @@ func TestCheckLog_TakesAListThatWasBegun(t *testing.T) {
 	writeLog(t, dir, false)
 	for _, path := range logFiles(t, dir) {
 		if strings.HasPrefix(filepath.Base(path), "MANIFEST-") {
-			if err := os.WriteFile(filepath.Join(filepath.Dir(path), "MANIFEST-000077"), nil, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testio.WriteFile(t, filepath.Join(filepath.Dir(path), "MANIFEST-000077"), "")
 		}
 	}
 	if err := checkLog(dir); err != nil {

@@ -2,9 +2,10 @@ package node
 
 import (
 	"math/rand/v2"
-	"os"
 	"slices"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 // compactedLog is a termLog that begins after an index.
@@ -63,9 +64,7 @@ func TestTerms_DamagedFileHasNoMarks(t *testing.T) {
 	var known terms
 	dir := t.TempDir()
 	known.load(dir)
-	if err := os.WriteFile(known.path, []byte(`{"marks":[{"index":1,"term":9}],"crc32c":1}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, known.path, `{"marks":[{"index":1,"term":9}],"crc32c":1}`)
 	known.load(dir)
 	if len(known.marks) > 0 {
 		t.Errorf("got %v", known.marks)

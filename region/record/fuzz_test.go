@@ -3,22 +3,19 @@ package record_test
 import (
 	"bytes"
 	"encoding/hex"
-	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
 
 	"supercluster/region/record"
+	"supercluster/test/testutil/testio"
 )
 
 // addGolden adds the golden bytes to a fuzzer's seeds.
 func addGolden(f *testing.F, file string) {
 	f.Helper()
-	text, err := os.ReadFile(filepath.Join("testdata", file))
-	if err != nil {
-		f.Fatal(err)
-	}
+	text := testio.ReadFile(f, filepath.Join("testdata", file))
 	for line := range strings.Lines(string(text)) {
 		_, digits, _ := strings.Cut(strings.TrimSpace(line), " ")
 		b, err := hex.DecodeString(digits)

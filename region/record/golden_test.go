@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"supercluster/region/record"
+	"supercluster/test/testutil/testio"
 )
 
 var update = flag.Bool("update", false, "write the golden files; an old line may never change, only new ones may come")
@@ -38,10 +39,7 @@ func checkGolden(t *testing.T, file string, lines []golden) {
 			t.Fatal(err)
 		}
 	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testio.ReadFile(t, path)
 	stored := strings.Split(strings.TrimSpace(string(text)), "\n")
 	if len(stored) != len(lines) {
 		t.Fatalf("%s has %d lines, not %d; run with -update after adding one", file, len(stored), len(lines))

@@ -3,7 +3,6 @@ package state_test
 import (
 	"encoding/hex"
 	"fmt"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/testio"
 )
 
 // A transaction with many changes uses an index, and its reads see all of them.
@@ -209,10 +209,7 @@ func TestCommits_OfAMissingVersionIsCorrupt(t *testing.T) {
 // Apply accepts any entry that can be decoded: it returns results, or an error that stops the replica.
 func FuzzApply(f *testing.F) {
 	for _, name := range []string{"level1-scripts.txt", "level1-random.txt", "level2-home.txt", "level2-receiver.txt"} {
-		text, err := os.ReadFile(filepath.Join("testdata", "corpus", name))
-		if err != nil {
-			f.Fatal(err)
-		}
+		text := testio.ReadFile(f, filepath.Join("testdata", "corpus", name))
 		for line := range strings.Lines(string(text)) {
 			digits, _, _ := strings.Cut(line, " ")
 			b, err := hex.DecodeString(digits)

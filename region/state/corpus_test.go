@@ -13,6 +13,7 @@ import (
 
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/testio"
 )
 
 var update = flag.Bool("update", false, "record what the corpus lacks; to record anew before the first release, remove the file first")
@@ -75,10 +76,7 @@ func TestCorpus(t *testing.T) {
 }
 
 func replay(t *testing.T, file string) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testio.ReadFile(t, file)
 	w, number := newWorld(t), 0
 	for line := range strings.Lines(string(text)) {
 		number++
@@ -128,10 +126,7 @@ func scriptEntries(t *testing.T) (entries []record.Entry) {
 		t.Fatal(err)
 	}
 	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, file)
 		for line := range strings.Lines(string(text)) {
 			op, err := parseOp(strings.TrimSpace(line))
 			if err != nil || op.Txn != nil && len(op.Txn.Then)+len(op.Txn.Else) == 0 {

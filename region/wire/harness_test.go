@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"supercluster/test/testutil/testio"
 )
 
 // mesh is a region of wires in one process.
@@ -23,10 +25,7 @@ func newMesh(t *testing.T, names ...string) *mesh {
 	t.Helper()
 	m := &mesh{t: t, members: map[string]string{}, listeners: map[string]net.Listener{}, wires: map[string]*Wire{}}
 	for _, name := range names {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := testio.Listen(t)
 		t.Cleanup(func() { l.Close() })
 		m.listeners[name], m.members[name] = l, l.Addr().String()
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"supercluster/region/record"
+	"supercluster/test/testutil/testio"
 )
 
 var update = flag.Bool("update", false, "write the built-in roles for the web UI")
@@ -68,10 +69,7 @@ func TestBuiltInRoles_MatchTheWebUI(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got, err := os.ReadFile(builtInPath)
-	if err != nil {
-		t.Fatal(err)
-	}
+	got := testio.ReadFile(t, builtInPath)
 	if !bytes.Equal(got, want) {
 		t.Errorf("%s is out of date: run `go test ./registry/access -update` and `make ui`", builtInPath)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 var now = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
@@ -66,11 +67,7 @@ func put(t *testing.T, path string, data []byte, mode os.FileMode) {
 
 func get(t *testing.T, path string) []byte {
 	t.Helper()
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return data
+	return testio.ReadFile(t, path)
 }
 
 func keyPEM(t *testing.T, key any) []byte {

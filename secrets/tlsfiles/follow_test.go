@@ -15,6 +15,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/testio"
 )
 
 // followed is an Identity that runs in the virtual time of a bubble.
@@ -63,13 +64,8 @@ func (x *followed) shows(t *testing.T, name string) {
 
 func replace(t *testing.T, from, to string) {
 	t.Helper()
-	data, err := os.ReadFile(from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(to, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	data := testio.ReadFile(t, from)
+	testio.WriteFile(t, to, data)
 }
 
 // TestRun_TakesWhatFits replaces files as people and programs do. None is used before it fits, and the listener that was
@@ -136,14 +132,8 @@ func TestRun_NotWhileItIsWritten(t *testing.T) {
 		a, b := newAuthority(t), newAuthority(t)
 		f := a.valid("n1")
 		x := follow(t, f)
-		both, err := os.ReadFile(filepath.Join(b.dir, "ca.pem"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		old, err := os.ReadFile(f.CA)
-		if err != nil {
-			t.Fatal(err)
-		}
+		both := testio.ReadFile(t, filepath.Join(b.dir, "ca.pem"))
+		old := testio.ReadFile(t, f.CA)
 		if err := os.WriteFile(f.CA, both, 0o600); err != nil { // the first certificate of two is there
 			t.Fatal(err)
 		}
@@ -153,9 +143,7 @@ func TestRun_NotWhileItIsWritten(t *testing.T) {
 		if !x.CAs().Equal(roots) {
 			t.Fatal("half of the CA file is in use")
 		}
-		if err := os.WriteFile(f.CA, append(both, old...), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, f.CA, append(both, old...))
 		time.Sleep(time.Minute)
 		if roots.AddCert(b.Leaf); !x.CAs().Equal(roots) {
 			t.Error("the CA file is whole and not in use")

@@ -12,6 +12,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/fileowner"
+	"supercluster/test/testutil/testio"
 )
 
 // issuing makes a CA in a folder, and gives its files.
@@ -153,9 +154,7 @@ func TestWrite_ReplacesForTheSameReaders(t *testing.T) {
 // TestExposed warns of who can read a key and need not.
 func TestExposed(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "n1.key")
-	if err := os.WriteFile(key, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, key, "")
 	for mode, want := range map[os.FileMode]string{0o600: "", 0o640: "", 0o604: "every user on this machine can read"} {
 		if os.Geteuid() != 0 && mode == 0o640 {
 			want = "its group can read"

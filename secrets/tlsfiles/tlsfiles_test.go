@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testio"
 )
 
 var now = time.Now().UTC().Truncate(time.Second)
@@ -47,9 +47,7 @@ func TestLoad_Refusals(t *testing.T) {
 	a, other := newAuthority(t), newAuthority(t)
 	good := a.valid("n1")
 	text := filepath.Join(t.TempDir(), "text")
-	if err := os.WriteFile(text, []byte("no PEM here"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, text, "no PEM here")
 	tests := []struct {
 		name  string
 		files Files
@@ -80,14 +78,9 @@ func TestLoad_Refusals(t *testing.T) {
 func TestLoad_UTF16(t *testing.T) {
 	files := newAuthority(t).valid("n1")
 	for _, path := range []string{files.Cert, files.Key, files.CA} {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, path)
 		wide := "\xff\xfe" + strings.Join(strings.Split(string(text), ""), "\x00") + "\x00"
-		if err := os.WriteFile(path, []byte(wide), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, wide)
 	}
 	if _, err := Load(files, now); err != nil {
 		t.Error(err)
@@ -169,10 +162,7 @@ func handshake(t *testing.T, server, client *tls.Config) ([]string, error) {
 // connect gives what the server knows of a connection.
 func connect(t *testing.T, server, client *tls.Config) (state tls.ConnectionState, err error) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := testio.Listen(t)
 	defer listener.Close()
 	done := make(chan struct{})
 	go func() {

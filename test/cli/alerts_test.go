@@ -3,29 +3,23 @@
 package cli
 
 import (
-	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 
 	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testio"
 )
 
 // TestAlerts has Prometheus' own tool check docs/alerts.yaml and play series to its rules.
 func TestAlerts(t *testing.T) {
 	const rules = "../../docs/alerts.yaml"
 	series := []string{"testdata/alerts_test.yaml", "testdata/alerts_days_test.yaml"}
-	text, err := os.ReadFile(rules)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testio.ReadFile(t, rules)
 	var played []byte
 	for _, path := range series {
-		some, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		some := testio.ReadFile(t, path)
 		played = append(played, some...)
 	}
 	alerts := regexp.MustCompile(`(?m)^ +- alert: (\w+)`).FindAllStringSubmatch(string(text), -1)

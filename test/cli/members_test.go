@@ -1,23 +1,18 @@
 package cli
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 // Each command in a code block of these pages is run, word for word, by the script of the same name.
 func TestDocs_MembersAndUpgradeAreRun(t *testing.T) {
 	for name, dir := range map[string]string{"members": "full", "upgrade": "script"} {
-		page, err := os.ReadFile("../../docs/operations/" + name + ".md")
-		if err != nil {
-			t.Fatal(err)
-		}
-		script, err := os.ReadFile("testdata/" + dir + "/" + name + ".txtar")
-		if err != nil {
-			t.Fatal(err)
-		}
+		page := testio.ReadFile(t, "../../docs/operations/"+name+".md")
+		script := testio.ReadFile(t, "testdata/"+dir+"/"+name+".txtar")
 		blocks := regexp.MustCompile("(?s)```sh\n(.*?)\n *```").FindAllSubmatch(page, -1)
 		if len(blocks) == 0 {
 			t.Errorf("docs/operations/%s.md has no commands", name)

@@ -26,6 +26,7 @@ import (
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testlog"
 	"supercluster/test/testutil/wait"
 )
@@ -117,10 +118,7 @@ var otherBuilds = []string{"NEXT_SUPERCLUSTER", "PREVIOUS_SUPERCLUSTER"}
 // withOthers leaves the scripts about other versions out when there is no build of those, and says so.
 func withOthers(t *testing.T, scripts []string) []string {
 	scripts = slices.DeleteFunc(scripts, func(script string) bool {
-		text, err := os.ReadFile(script)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, script)
 		for _, variable := range otherBuilds {
 			if _, err := os.Stat(os.Getenv(variable)); err != nil && strings.Contains(string(text), variable) {
 				t.Run(strings.TrimSuffix(filepath.Base(script), ".txtar"), func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testio"
 )
 
 // `make run` works from a clean clone: it builds, serves on the default ports, says where and what to type next, and Ctrl-C ends it
@@ -95,11 +96,7 @@ func makeRun(t *testing.T, clone string) *made {
 
 func (m *made) output(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile(m.log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return string(testio.ReadFile(t, m.log))
 }
 
 func (m *made) says(t *testing.T, wants ...string) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -32,10 +33,7 @@ var defaultPorts = []int{
 // commands gives the commands of a page's blocks of a kind: `sh quickstart`, `sh regions`.
 func commands(t *testing.T, page, kind string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, page))
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testio.ReadFile(t, filepath.Join(root, page))
 	var script strings.Builder
 	in := false
 	for _, line := range strings.Split(string(text), "\n") {

@@ -31,6 +31,7 @@ import (
 	"supercluster/proxy"
 	"supercluster/registry"
 	"supercluster/registry/policy"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -66,10 +67,7 @@ func runHandler(t testing.TB, h http.HandlerFunc) int {
 // runAuthorization serves ext_authz over gRPC.
 func runAuthorization(t testing.TB, impl authv3.AuthorizationServer) (port int, stop func()) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	g := grpc.NewServer()
 	authv3.RegisterAuthorizationServer(g, impl)
 	var serving sync.WaitGroup

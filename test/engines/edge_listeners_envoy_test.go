@@ -14,6 +14,7 @@ import (
 	"github.com/quic-go/quic-go/http3"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -201,9 +202,7 @@ func testListenerSettings(t *testing.T, g *edgeRig) {
 func testSocketListeners(t *testing.T, g *edgeRig) {
 	var v visitor
 	outside := socketDir(t) + "/precious"
-	if err := os.WriteFile(outside, []byte("kept"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, outside, "kept")
 	at := func(path string) string { return fmt.Sprintf("address: %q ", "unix:"+path) }
 	g.listen(t, at(outside))
 	v.awaits(t, "/a", g.listen(t, at(g.dir+"/http.sock")), "show/a")

@@ -14,6 +14,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testlog"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
@@ -265,10 +266,7 @@ func TestEnvoy_Rejection(t *testing.T) {
 	r.Register(t, "web", runBackend(t, "one").Port)
 	r.Route(t, "shop", "shop.example", "/", "web")
 	s := start(t, r)
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	taken := testio.Listen(t)
 	defer taken.Close()
 	o := envoyOptions(t, s.address)
 	o.Listen = taken.Addr().String()

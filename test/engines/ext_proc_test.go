@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -63,10 +64,7 @@ func louder(body []byte) *extprocv3.BodyResponse {
 // filter registers a shouting service of that name, and returns its port.
 func (r *registryOf) filter(t *testing.T) int {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	g := grpc.NewServer()
 	extprocv3.RegisterExternalProcessorServer(g, shouting{})
 	var serving sync.WaitGroup

@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds"
@@ -135,10 +136,7 @@ func TestEnvoy_ListenerFailsClosed(t *testing.T) {
 	r, ca := newRegistry(t), testca.New()
 	r.Register(t, "web", runBackend(t, "web").Port)
 	r.Route(t, "web", "*", "/", "web")
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	taken := testio.Listen(t)
 	defer taken.Close()
 	port := freePort(t)
 	l := testxds.HTTPSListener("web", port, issuedFiles(t.TempDir(), ca, "shop.example"))

@@ -25,6 +25,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -234,10 +235,7 @@ func echoes(t *testing.T, what string, dial func() (net.Conn, error)) {
 }
 
 func echoTCP(t *testing.T) int {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -35,9 +36,7 @@ func TestEnvoy_MoreFiltersEndNoRequest(t *testing.T) {
 	})
 	address := fmt.Sprintf("127.0.0.1:%d", freePort(t))
 	listen := func(server string, filters int) {
-		if err := os.WriteFile(filepath.Join(dir, "new"), listenerFile(t, address, server, filters), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, filepath.Join(dir, "new"), listenerFile(t, address, server, filters))
 		if err := os.Rename(filepath.Join(dir, "new"), filepath.Join(dir, "listener.json")); err != nil { // Envoy looks for that
 			t.Fatal(err)
 		}

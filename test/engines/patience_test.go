@@ -20,6 +20,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 )
@@ -281,10 +282,7 @@ func TestTraffic_ALostSYN(t *testing.T) {
 // full returns a listener for which the kernel drops every SYN until the test accepts, since its queue is full.
 func full(t *testing.T) (net.Listener, int) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	raw, err := l.(*net.TCPListener).SyscallConn()
 	if err != nil {
 		t.Fatal(err)

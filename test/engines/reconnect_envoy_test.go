@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds"
@@ -35,7 +36,7 @@ func TestEnvoy_RejectedAtTheLimitGoesElsewhere(t *testing.T) {
 	other := start(t, r, func(c *xds.Config) {
 		c.Synced = func() bool { return full.metrics.Count("supercluster.xds.overloaded") > 0 }
 	})
-	existing := testxds.OpenDelta(t, testxds.Dial(t, full.address))
+	existing := testxds.OpenDelta(t, testgrpc.Dial(t, full.address))
 	if err := existing.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}

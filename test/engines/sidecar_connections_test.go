@@ -14,7 +14,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
@@ -22,6 +21,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/intention"
 	"supercluster/registry/workload"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds"
 	"supercluster/xds/resources"
@@ -94,10 +94,7 @@ func TestSidecar_CallerLeavesADeadApplication(t *testing.T) {
 	}
 	m.caller("web", "api="+upstream)
 	first := serve()
-	conn, err := grpc.NewClient(upstream, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := testgrpc.Dial(t, upstream)
 	defer conn.Close()
 	works := func() bool {
 		_, err := healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{})

@@ -15,7 +15,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
@@ -23,6 +22,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testgrpc"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -81,10 +82,7 @@ func TestSidecar_HTTP(t *testing.T) {
 	m := newMeshRig(t)
 	checks, rpc := health.NewServer(), grpc.NewServer()
 	healthpb.RegisterHealthServer(rpc, checks)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	go func() { _ = rpc.Serve(l) }()
 	t.Cleanup(rpc.Stop)
 	m.r.Define(t, &pb.Service{Name: "db", Ports: []*pb.Port{
@@ -181,10 +179,7 @@ func TestSidecar_HTTP(t *testing.T) {
 
 // testSidecarGRPC checks that a stream delivers messages as they come, and that trailers arrive.
 func testSidecarGRPC(t *testing.T, web *envoy, checks *health.Server) {
-	conn, err := grpc.NewClient(web.listen, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithAuthority("db.default.rpc"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := testgrpc.Dial(t, web.listen, grpc.WithAuthority("db.default.rpc"))
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -208,10 +203,7 @@ func testSidecarGRPC(t *testing.T, web *envoy, checks *health.Server) {
 // mailServer starts a server that speaks first, and reports how many bytes it read after the client's half-close.
 func mailServer(t *testing.T) int {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {
@@ -303,10 +295,7 @@ func TestSidecar_Addresses(t *testing.T) {
 	m, ca, port := newMeshRig(t), testca.New(), freePort(t)
 	app := secured(t, ca.Issue(testca.Names("db.internal")), nil)
 	m.r.Define(t, &pb.Service{Name: "db", Tls: &pb.BackendTLS{Ca: testxds.PEMOf(ca.Certificate), Name: "db.internal"}})
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	taken := testio.Listen(t)
 	defer taken.Close()
 	register := func(address string, sidecar int) {
 		m.r.Register(t, "db", app.port, withSidecarPort(sidecar), func(in *pb.Instance) { in.Id, in.Address = "db_1.a", address })

@@ -27,6 +27,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -71,10 +73,7 @@ func (l logsOf) Export(_ context.Context, r *collogs.ExportLogsServiceRequest) (
 
 func runCollector(t testing.TB) (*collector, int) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	c := &collector{}
 	g := grpc.NewServer()
 	coltrace.RegisterTraceServiceServer(g, c)
@@ -200,7 +199,7 @@ func TestEnvoy_LogsRequests(t *testing.T) {
 		o.registry.Telemetry(t, &pb.Telemetry{
 			Name: "all", Target: testxds.Everywhere, AccessLog: &pb.AccessLog{To: file, Only: &pb.Logged{Status: 500}},
 		})
-		conn := testxds.Dial(t, o.listen)
+		conn := testgrpc.Dial(t, o.listen)
 		wait.For(t, patience, "a call that fails with the HTTP status 200", func() bool {
 			o.client.CloseIdleConnections()
 			o.get("shop.example", "/works")

@@ -16,12 +16,13 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 )
@@ -254,10 +255,7 @@ func (f *failing) Check(context.Context, *healthpb.HealthCheckRequest) (*healthp
 // calls starts a gRPC server with default settings and returns a client that reaches it through an Envoy.
 func calls(t *testing.T, service healthpb.HealthServer) healthpb.HealthClient {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	g := grpc.NewServer()
 	healthpb.RegisterHealthServer(g, service)
 	var serving sync.WaitGroup
@@ -268,11 +266,7 @@ func calls(t *testing.T, service healthpb.HealthServer) healthpb.HealthClient {
 	r.Define(t, &pb.Service{Name: "api", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	r.Route(t, "api", "api.example", "/", "api")
 	wait.For(t, patience, "the route of the service", func() bool { code, _ := e.get("api.example", "/"); return code != http.StatusNotFound })
-	conn, err := grpc.NewClient(e.listen, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithAuthority("api.example"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	conn := testgrpc.Dial(t, e.listen, grpc.WithAuthority("api.example"))
 	return healthpb.NewHealthClient(conn)
 }
 

@@ -14,6 +14,7 @@ import (
 	"supercluster/auth"
 	"supercluster/registry"
 	"supercluster/registry/policy"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/waf"
@@ -129,10 +130,7 @@ func runCrashing(t *testing.T, calls *atomic.Int64) int {
 // health check notices. Envoy does not retry calls of more than 64 KiB.
 func TestEnvoy_SurvivesTheLossOfACallout(t *testing.T) {
 	envoyBinary(t)
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	closed := testio.Listen(t)
 	var calls atomic.Int64
 	for name, port := range map[string]int{"gone": closed.Addr().(*net.TCPAddr).Port, "crashing": runCrashing(t, &calls)} {
 		t.Run(name, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/proxy"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/waf"
@@ -42,10 +43,7 @@ func (r *registryOf) firewall(t *testing.T, c waf.Config) *firewall {
 		configureBuiltin(t, func(p *proxy.Config) { p.Firewall.RuleSets, p.Firewall.Event = c.Files, c.Event })
 		return f
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	w, err := waf.New(c)
 	if err != nil {
 		t.Fatal(err)

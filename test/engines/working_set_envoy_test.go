@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds"
@@ -218,11 +218,7 @@ func demandStreams(d *demandRig) func(t *testing.T) {
 		d.r.Define(d.t, &pb.Service{Name: name, Protocol: pb.Protocol_PROTOCOL_GRPC})
 	}
 	health := func(t *testing.T, host string) healthpb.HealthClient {
-		conn, err := grpc.NewClient(d.listen, grpc.WithAuthority(host), grpc.WithTransportCredentials(insecure.NewCredentials()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { conn.Close() })
+		conn := testgrpc.Dial(t, d.listen, grpc.WithAuthority(host))
 		return healthpb.NewHealthClient(conn)
 	}
 	return func(t *testing.T) {

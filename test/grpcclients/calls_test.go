@@ -18,7 +18,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	xdsclient "google.golang.org/grpc/xds"
@@ -29,6 +28,7 @@ import (
 	"supercluster/chaos/clients/raw"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 )
@@ -71,11 +71,7 @@ func callerOf(t *testing.T, dial func(target string) (string, grpc.DialOption)) 
 		words := strings.Fields(call)
 		if channels[words[0]] == nil {
 			address, option := dial(words[0])
-			conn, err := grpc.NewClient(address, option, grpc.WithTransportCredentials(insecure.NewCredentials()))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { conn.Close() })
+			conn := testgrpc.Dial(t, address, option)
 			channels[words[0]] = conn
 		}
 		for n := range count {

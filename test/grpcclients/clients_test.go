@@ -22,6 +22,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/clients/raw"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testio"
 )
 
 const root = "../.."
@@ -145,9 +146,7 @@ func callWeb(t *testing.T, binary string, command []string, begin, move func(con
 	if err != nil {
 		t.Fatalf("proxy bootstrap --grpc: %v", err)
 	}
-	if err := os.WriteFile(bootstrap, out, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, bootstrap, out)
 	runClient(ctx, t, command, bootstrap, func() {
 		if err := move(ctx, conns[0]); err != nil {
 			t.Error(err)
@@ -184,10 +183,7 @@ func runClient(ctx context.Context, t *testing.T, command []string, bootstrap st
 // short deadline.
 func backend(t *testing.T, id string) uint32 {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	server := grpc.NewServer(grpc.ForceServerCodec(raw.Codec{}), grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		var request []byte
 		if err := stream.RecvMsg(&request); err != nil {

@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testdns"
+	"supercluster/test/testutil/testio"
 )
 
 // serversName is the one name of all servers.
@@ -116,9 +116,7 @@ func startSecure(ctx context.Context, t *testing.T, group *procs.Group, binary, 
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "n1.json")
-	if err := os.WriteFile(path, config, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, config)
 	process, err := group.Start("secure", binary, "server", "--config", path, "--bootstrap")
 	if err != nil {
 		t.Fatal(err)
@@ -145,10 +143,7 @@ func operator(t *testing.T, dir string) credentials.TransportCredentials {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ca, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	ca := testio.ReadFile(t, filepath.Join(dir, "ca.pem"))
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
 	return credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool})

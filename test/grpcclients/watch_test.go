@@ -16,6 +16,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testio"
 )
 
 // watcher is a real client that says who answers its calls, whenever that changes.
@@ -149,9 +150,7 @@ func writeBootstrap(ctx context.Context, t *testing.T, binary string, edit func(
 		t.Fatalf("proxy bootstrap --grpc: %v", err)
 	}
 	path := filepath.Join(t.TempDir(), "xds.json")
-	if err := os.WriteFile(path, []byte(edit(string(out))), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, edit(string(out)))
 	return path
 }
 

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"encoding/base64"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/need"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -46,9 +46,7 @@ func (c callout) awaitLog(text string, count int) {
 // reload replaces a file and sends SIGHUP.
 func (c callout) reload(file, text, logged string) {
 	c.t.Helper()
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
+	testio.WriteFile(c.t, file, text)
 	if err := c.cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		c.t.Fatal(err)
 	}
@@ -74,9 +72,7 @@ func TestCallouts_InARegionThatIsAlone(t *testing.T) {
 		t.Run(tt.command, func(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(t.TempDir(), "file")
-			if err := os.WriteFile(file, []byte(tt.text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testio.WriteFile(t, file, tt.text)
 			c := startCallout(t, d.All[1].Config.Listen.GRPC, tt.command, tt.flag+file)
 			c.awaitLog(": registered", 1)
 			c.reload(file, "broken", "cannot reload a file")

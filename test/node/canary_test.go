@@ -23,6 +23,7 @@ import (
 	"supercluster/secrets/ca"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testio"
 )
 
 // TestCanary_KeysStayInTheirFiles runs dev twice with a folder, writes something, and looks for the private keys of
@@ -80,9 +81,7 @@ func dumpBackups(t *testing.T, dir string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path+".rows", rows, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path+".rows", rows)
 	}
 }
 
@@ -147,10 +146,7 @@ func TestCanary_InvitationsStaySecret(t *testing.T) {
 // keyForms are the forms in which a program would write a key by mistake.
 func keyForms(t *testing.T, path string) map[string][]byte {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testio.ReadFile(t, path)
 	block, _ := pem.Decode(text)
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {

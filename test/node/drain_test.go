@@ -24,6 +24,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -167,10 +168,7 @@ func TestDrain_GoesBackForGRPCAndTCP(t *testing.T) {
 
 // failingGRPC returns the port of a server that fails every call.
 func failingGRPC(t *testing.T) int {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	s := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return status.Error(codes.Internal, "broken") }))
 	go func() { _ = s.Serve(l) }()
 	t.Cleanup(s.Stop)

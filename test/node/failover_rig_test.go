@@ -14,7 +14,6 @@ import (
 	miekg "codeberg.org/miekg/dns"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
@@ -22,6 +21,7 @@ import (
 
 	library "supercluster/client"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/wait"
 )
 
@@ -89,11 +89,7 @@ func (r meshRegion) viaGRPC() regionCaller {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	conn, err := grpc.NewClient("xds:///web", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithResolvers(resolver))
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() { _ = conn.Close() })
+	conn := testgrpc.Dial(r.t, "xds:///web", grpc.WithResolvers(resolver))
 	return func() string {
 		ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
 		defer cancel()

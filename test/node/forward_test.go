@@ -7,14 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/wait"
 )
 
@@ -30,11 +29,7 @@ func startRegions(t *testing.T, n int, flags map[string][]string) (*testdev.Regi
 	d := testdev.StartFederation(t, n, flags)
 	var all []regionClient
 	for _, r := range d.All {
-		conn, err := grpc.NewClient(r.Config.Listen.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = conn.Close() })
+		conn := testgrpc.Dial(t, r.Config.Listen.GRPC)
 		all = append(all, regionClient{pb.NewConfigServiceClient(conn), pb.NewRegistryServiceClient(conn)})
 	}
 	return d, all

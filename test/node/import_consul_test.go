@@ -20,6 +20,7 @@ import (
 	"testing"
 
 	"supercluster/migrate/consul"
+	"supercluster/test/testutil/testio"
 )
 
 func TestImportConsul(t *testing.T) {
@@ -258,9 +259,7 @@ func (c consulImport) testAccess(t *testing.T) {
 	c.old.put(t, "acl/policy", `{"Name":"open","Rules":"key \"d/open\" { policy = \"read\" }"}`)
 	file := filepath.Join(t.TempDir(), "token")
 	token := jsonField(t, c.old.put(t, "acl/token", `{"Policies":[{"Name":"open"}]}`), "SecretID")
-	if err := os.WriteFile(file, []byte("\xef\xbb\xbf"+token+"\r\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, file, "\xef\xbb\xbf"+token+"\r\n")
 	if r := c.imports(t, flags+"--consul-token-file "+file, 0); r.Total(consul.Created) != 1 || !strings.Contains(fmt.Sprint(r.Warnings), "ACLs may hide") {
 		t.Errorf("a limited token: %+v", r)
 	}

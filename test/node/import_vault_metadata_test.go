@@ -8,11 +8,12 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"supercluster/test/testutil/testio"
 )
 
 // newerVault responds like a Vault with features that the one in testvault lacks: namespaces, custom
@@ -46,9 +47,7 @@ func TestImportVault_MetadataOverTLS(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 	withSecretCLI(t, func(s secretCLI) {
 		useVault(t, server.URL, "token")
 		if _, text, code := s.run(t, "", "import", "vault"); code != 6 || !strings.Contains(text, "VAULT_CACERT") {

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"supercluster/migrate/vault"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testvault"
 )
 
@@ -299,9 +300,7 @@ func (v vaultImport) testLimitedTokens(t *testing.T) {
 	}
 	useVault(t, v.vault.URL, "")
 	v.wantExit(t, 3, "import", "vault")
-	if err := os.WriteFile(filepath.Join(os.Getenv("HOME"), ".vault-token"), []byte("\ufeff"+token.Auth.ClientToken+"\r\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, filepath.Join(os.Getenv("HOME"), ".vault-token"), "\ufeff"+token.Auth.ClientToken+"\r\n")
 	if r := v.imports(t, "--dry-run --prefix limited", 3, nil); r.Copied < 2 || r.Failed != 2 || len(r.Warnings) != 1 {
 		t.Errorf("without sys/mounts: %+v", r)
 	}

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/testgrpc"
 )
 
 // twoMeshes are two regions. The caller web in dc1 has no local instances to call.
@@ -136,11 +136,7 @@ func testMeshGateways(t *testing.T) {
 // healthOf returns a function that makes a gRPC call through a sidecar.
 func healthOf(t *testing.T, port int, service string) func() string {
 	t.Helper()
-	conn, err := grpc.NewClient(fmt.Sprint("127.0.0.1:", port), grpc.WithAuthority(service), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
+	conn := testgrpc.Dial(t, fmt.Sprint("127.0.0.1:", port), grpc.WithAuthority(service))
 	return func() string {
 		r, err := healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{})
 		return fmt.Sprint(r.GetStatus(), err)

@@ -13,9 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -25,6 +23,7 @@ import (
 	"supercluster/node/devmode"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/wait"
 )
 
@@ -138,10 +137,7 @@ func TestRejoin_DevStartsWithAWipedRegion(t *testing.T) {
 	defer cancel()
 	err = dev.Run(ctx, func() {
 		defer cancel()
-		conn, err := grpc.NewClient(dev.Internals().All[1].Config.Listen.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := testgrpc.Dial(t, dev.Internals().All[1].Config.Listen.GRPC)
 		defer conn.Close()
 		wait.For(t, time.Minute, "the imported entry", func() bool {
 			return strings.Contains(configValue(ctx, pb.NewConfigServiceClient(conn), "app/a"), "kept")

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 
@@ -12,6 +11,7 @@ import (
 
 	"supercluster/registry/secretspec"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testio"
 )
 
 // secretCLI runs commands in this process against one server.
@@ -71,9 +71,7 @@ func (s secretCLI) testExactBytes(t *testing.T) {
 	binary := make([]byte, secretspec.MaxFieldBytes)
 	_, _ = rand.NewChaCha8([32]byte{41}).Read(binary)
 	for _, value := range []string{"", "line\n", "\xef\xbb\xbfa\r\n\r\n", "\x00\xff\x1b[2J", "@x", string(binary)} {
-		if err := os.WriteFile("value", []byte(value), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, "value", value)
 		s.must(t, "", "secret", "put", "bytes", "file=@value")
 		s.wantField(t, "bytes", "file", value)
 		s.must(t, value, "secret", "put", "bytes", "input=-")
@@ -210,9 +208,7 @@ func (s secretCLI) testFieldNames(t *testing.T) {
 
 func (s secretCLI) testFromFile(t *testing.T) {
 	for name, text := range map[string]string{".env": "\ufeffDB=\"a b\"\r\nPORT=1\r\n", "a.json": `{"DB":"a b","PORT":1}`, "a.yml": "DB: a b\nPORT: 1\n"} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, name, text)
 		s.must(t, "", "secret", "put", "file/"+name, "--from-file", name, "--description", "with a setting")
 		s.wantField(t, "file/"+name, "PORT", "1")
 		s.must(t, text, "secret", "put", "file/"+name, "--from-file", "-", "PORT=other")

@@ -31,6 +31,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testoidc"
 )
 
@@ -95,9 +96,7 @@ func (term *terminal) bind(name, subject string) {
 
 func (term *terminal) file(name, text string) string {
 	path := filepath.Join(term.env["HOME"], name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		term.t.Fatal(err)
-	}
+	testio.WriteFile(term.t, path, text)
 	return path
 }
 

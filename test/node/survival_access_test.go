@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -36,9 +36,7 @@ func (r meshRegion) share(name, regions string) string {
 	r.t.Helper()
 	file := filepath.Join(r.t.TempDir(), "token")
 	secret := regexp.MustCompile(`sct_\w+`).FindString(r.do("token create %s --regions %s", name, regions))
-	if err := os.WriteFile(file, []byte(secret), 0o600); err != nil {
-		r.t.Fatal(err)
-	}
+	testio.WriteFile(r.t, file, secret)
 	return " --token-file " + file
 }
 

@@ -14,6 +14,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/test/testutil/testdev"
+	"supercluster/test/testutil/testio"
 )
 
 const enableProd = "namespace federate prod --survive region"
@@ -132,9 +133,7 @@ func TestSurvival_BackupCommandsRejectWrongInput(t *testing.T) {
 	flipped[len(flipped)/2] ^= 1
 	for name, content := range map[string][]byte{"empty": nil, "truncated": whole[:len(whole)/2], "flipped": flipped} {
 		path := filepath.Join(out, name)
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, content)
 		if dc2.restoreGroup(path) == nil {
 			t.Errorf("the %s backup was restored", name)
 		}

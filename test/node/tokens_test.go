@@ -21,6 +21,7 @@ import (
 	"supercluster/registry/rbac"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -59,9 +60,7 @@ func newPlainNode(t *testing.T) *plainNode {
 		text += fmt.Sprintf("  %s: %q\n", name, address)
 	}
 	n.config = filepath.Join(n.dir, "server.yaml")
-	if err := os.WriteFile(n.config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, n.config, text)
 	return n
 }
 

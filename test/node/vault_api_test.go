@@ -18,6 +18,7 @@ import (
 
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -394,9 +395,7 @@ func TestVaultAPI_Server(t *testing.T) {
 		child.want(t, "GET secret/metadata/a", "", 200, "")
 	})
 	e.client.CloseIdleConnections()
-	if err := os.WriteFile(n.config, withoutKey, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, n.config, withoutKey)
 	n.whileServing(t, func() {
 		e.want(t, "GET secret/data/a", "", 503, `["Vault is sealed"]`)
 		e.want(t, "PUT secret/data/a", `{"data":{}}`, 503, `["Vault is sealed"]`)

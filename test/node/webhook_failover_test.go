@@ -16,6 +16,7 @@ import (
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testreceiver"
 	"supercluster/test/testutil/wait"
 )
@@ -23,9 +24,7 @@ import (
 // useSecretsKey gives the servers that a test starts a secrets.key.
 func useSecretsKey(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secrets.key")
-	if err := os.WriteFile(path, []byte(strings.Repeat("A", 43)+"="), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, strings.Repeat("A", 43)+"=")
 	t.Setenv("SUPERCLUSTER_SECRETS_KEY", path)
 }
 
@@ -136,9 +135,5 @@ func (c webhookCLI) workloadRoots() string {
 	c.Helper()
 	dir := c.TempDir()
 	c.ok("", "agent --service web --once --cert-dir "+dir)
-	roots, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
-	if err != nil {
-		c.Fatal(err)
-	}
-	return string(roots)
+	return string(testio.ReadFile(c, filepath.Join(dir, "ca.pem")))
 }

@@ -13,12 +13,12 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/xds/resources"
 )
 
@@ -77,12 +77,7 @@ func TestXDS_StreamLimitFitsTheConnections(t *testing.T) {
 
 func dialServer(t *testing.T, address string) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
+	return testgrpc.Dial(t, address)
 }
 
 // firstClusters opens a stream as a sidecar of a namespace does and gives the clusters of the first response.

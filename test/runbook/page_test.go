@@ -1,11 +1,12 @@
 package runbook
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 const root = "../.."
@@ -18,11 +19,7 @@ type block struct {
 
 func readFile(t *testing.T, path string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, path))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return string(testio.ReadFile(t, filepath.Join(root, path)))
 }
 
 // blocksOf returns the fenced blocks of a page, except those whose language is not for commands.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -26,6 +25,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/telemetry"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/envoystats"
 )
@@ -50,10 +50,7 @@ func serve(t *testing.T, l Limits, m ...metric.Meter) *harness {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	lis := testio.Listen(t)
 	g := grpc.NewServer()
 	s.Register(g)
 	var serving sync.WaitGroup

@@ -22,6 +22,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/plan"
+	"supercluster/test/testutil/testio"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
@@ -107,10 +108,7 @@ func golden(t testing.TB) map[string]*Resource {
 	take("envoy-cluster-http")(EnvoyCluster(web))
 	take("envoy-cluster-grpc")(EnvoyCluster(api))
 	take("envoy-cluster-tcp")(EnvoyCluster(data))
-	ca, err := os.ReadFile(filepath.Join("testdata", "ca.pem"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	ca := testio.ReadFile(t, filepath.Join("testdata", "ca.pem"))
 	take("envoy-cluster-tls")(EnvoyCluster(ir.Cluster{
 		Name: "pay", Protocol: pb.Protocol_PROTOCOL_GRPC, TLS: &pb.BackendTLS{Ca: string(ca), Name: "pay.internal"},
 	}))
@@ -249,10 +247,7 @@ func compare(t *testing.T, file string, got []byte) {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testio.ReadFile(t, path)
 	if !bytes.Equal(got, want) {
 		t.Errorf("%s differs; -update writes it anew. Got:\n%s", path, got)
 	}

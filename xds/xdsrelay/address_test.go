@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 func TestParseAddress(t *testing.T) {
@@ -48,9 +50,7 @@ func TestListen_Socket(t *testing.T) {
 			t.Errorf("files remain: %v", left)
 		}
 	}
-	if err := os.WriteFile(a.Socket, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, a.Socket, "")
 	if _, err := a.Listen(t.Context(), 0o600); err == nil || !strings.Contains(err.Error(), "not a socket") {
 		t.Errorf("a regular file: %v", err)
 	}

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"supercluster/test/testutil/testio"
 )
 
 const sampleHCL = `# The storefront.
@@ -122,9 +124,7 @@ func TestRead_OrderAndWarnings(t *testing.T) {
 		"1.hcl":  "node_name = \"a\"\nretry_join = [\"x\"]\nclient_addr = \"0.0.0.0 [::1] unix:///run/consul.sock\"\nports { http = 1, grpc = 2 }\nnode_meta { a = \"1\" }",
 		"2.json": `{"node_name": "b", "node_meta": {"b": "2"}}`, "3.json": "", "4.json.bak": "{", ".5.hcl": "{",
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, filepath.Join(dir, name), text)
 	}
 	c, err := Read(nil, []string{dir})
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 func TestExpandDirectories(t *testing.T) {
@@ -14,9 +16,7 @@ func TestExpandDirectories(t *testing.T) {
 		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(name, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, name, "")
 	}
 	if err := os.Symlink("..data/e.yaml", "d/e.yaml"); err != nil {
 		t.Fatal(err)

@@ -6,9 +6,7 @@ import (
 	"context"
 	"encoding/pem"
 	"fmt"
-	"net"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +25,7 @@ import (
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/cmd/supercluster/cli/traffic"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -79,10 +78,7 @@ func (f *fake) got() []*pb.PutConfigRequest {
 
 func (f *fake) start(t *testing.T, opts ...grpc.ServerOption) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	s := grpc.NewServer(opts...)
 	pb.RegisterConfigServiceServer(s, f)
 	pb.RegisterTenantServiceServer(s, f)
@@ -203,9 +199,7 @@ func TestInvoke_AnUnknownOutcomeIsNoRefusedCertificate(t *testing.T) {
 	cert.StartTLS()
 	defer cert.Close()
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate().Raw}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate().Raw}))
 	f := &fake{hang: true}
 	server := f.start(t, grpc.Creds(credentials.NewServerTLSFromCert(&cert.TLS.Certificates[0])))
 	_, errOut, code := runCLI(t, nil, "--server", server, "--ca", ca, "--timeout", "1s", "config", "put", "a", "1")
@@ -248,9 +242,7 @@ func TestRequestID(t *testing.T) {
 func TestApply_AKindOfALaterVersion(t *testing.T) {
 	f := &fake{}
 	file := filepath.Join(t.TempDir(), "all.yaml")
-	if err := os.WriteFile(file, []byte("kind: config\nname: a\nvalue: x\n---\nkind: zone\nname: b\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, file, "kind: config\nname: a\nvalue: x\n---\nkind: zone\nname: b\n")
 	_, errOut, code := runCLI(t, nil, "apply", "-f", file, "--server", f.start(t))
 	if want := `all.yaml:5: unknown kind "zone"; this version supports tenant, `; code == 0 || !strings.Contains(errOut, want) || len(f.got()) != 0 {
 		t.Errorf("exit code %d, %d writes, %q, want %q", code, len(f.got()), errOut, want)
@@ -264,9 +256,7 @@ func TestRequestID_OfEachDocument(t *testing.T) {
 	apply := func(second string) (ids [2]string) {
 		t.Helper()
 		file := filepath.Join(t.TempDir(), "all.yaml")
-		if err := os.WriteFile(file, []byte("kind: config\nname: a\nvalue: x\n---\nkind: config\nname: b\nvalue: "+second+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, file, "kind: config\nname: a\nvalue: x\n---\nkind: config\nname: b\nvalue: "+second+"\n")
 		if _, errOut, code := runCLI(t, nil, "apply", "-f", file, "--request-id", "release-7", "--server", server); code != 0 {
 			t.Fatalf("exit code %d: %s", code, errOut)
 		}

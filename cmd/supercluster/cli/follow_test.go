@@ -2,7 +2,6 @@ package cli_test
 
 import (
 	"context"
-	"net"
 	"strings"
 	"testing"
 
@@ -14,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 type watchStream = grpc.ServerStreamingServer[pb.WatchResponse]
@@ -27,10 +27,7 @@ func resumedAt(t *testing.T) string {
 
 // serve runs a server with the services that register adds.
 func serve(t *testing.T, register func(*grpc.Server)) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	s, done := grpc.NewServer(), make(chan struct{})
 	register(s)
 	go func() { _ = s.Serve(l); close(done) }()

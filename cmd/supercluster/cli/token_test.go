@@ -21,6 +21,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/testio"
 )
 
 func testToken(n byte) string { return rbac.FormatToken(rbac.Entropy{n, 20: n}) }
@@ -69,9 +70,7 @@ func (r *tokenRecorder) expect(t *testing.T, token string, env map[string]string
 func writeTokenFile(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, path, text)
 	return path
 }
 
@@ -196,9 +195,7 @@ func TestToken_ContextKeepsItSecret(t *testing.T) {
 	if err != nil || strings.Contains(string(contexts), "token") {
 		t.Errorf("the context file is %q (error %v)", contexts, err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "credentials.yaml"), []byte("credentials: "+secret), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, filepath.Join(dir, "credentials.yaml"), "credentials: "+secret)
 	_, errOut, code := runCLI(t, env, "config", "get", "a")
 	if code != 2 || !strings.Contains(errOut, "is malformed") || strings.Contains(shown+errOut, secret[25:]) {
 		t.Errorf("exit %d; the commands printed:\n%s%s", code, shown, errOut)
@@ -212,9 +209,7 @@ func TestToken_FileIsReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range [][2]string{{"", testToken(1)}, {testToken(2)[:40], testToken(1)}, {testToken(2) + "\n", testToken(2)}} {
-		if err := os.WriteFile(path, []byte(c[0]), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testio.WriteFile(t, path, c[0])
 		if got, err := source(); got != c[1] || err != nil {
 			t.Errorf("with %q in the file: got %q and error %v, want %q", c[0], got, err, c[1])
 		}

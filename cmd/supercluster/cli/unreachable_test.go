@@ -2,21 +2,18 @@ package cli_test
 
 import (
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testio"
 )
 
 // silentServer takes connections and says nothing, as a process that hangs.
 func silentServer(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	t.Cleanup(func() { l.Close() })
 	return l.Addr().String() // the system takes them
 }

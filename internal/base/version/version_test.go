@@ -1,11 +1,12 @@
 package version
 
 import (
-	"os"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 func TestIdentify(t *testing.T) {
@@ -38,10 +39,7 @@ func TestCopiesMatch(t *testing.T) {
 		"client/python/pyproject.toml": `version = "NUMBER"`,
 		"client/rust/Cargo.toml":       `version = "NUMBER"`,
 	} {
-		text, err := os.ReadFile(filepath.Join("../../..", path))
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, filepath.Join("../../..", path))
 		if want := strings.ReplaceAll(lines, "NUMBER", strings.TrimSpace(release)); !strings.Contains(string(text), "\n"+want+"\n") {
 			t.Errorf("%s does not match VERSION: want\n%s", path, want)
 		}

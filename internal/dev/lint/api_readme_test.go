@@ -5,13 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 func TestDocs_APIReadmeListsEveryDirectory(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "api", "README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := testio.ReadFile(t, filepath.Join(root, "api", "README.md"))
 	entries, err := os.ReadDir(filepath.Join(root, "api"))
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 const updateBenchmarks = "go test ./internal/dev/lint -run TestDocs_Benchmarks -update"
@@ -144,11 +146,7 @@ func readSection(t *testing.T, page, title string) string {
 
 func readPage(t *testing.T, page string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return string(testio.ReadFile(t, filepath.Join(root, page)))
 }
 
 // ratioChart draws the summary as bars from 1, on a logarithmic scale. The chart has its own background, because

@@ -3,11 +3,12 @@ package lint
 import (
 	"go/ast"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 // named is what a document says of tests: a package between backquotes, a test, or a script.
@@ -22,10 +23,7 @@ func TestDocs_NameTestsThatExist(t *testing.T) {
 		if filepath.Base(filepath.Dir(path)) == "adr" {
 			continue // a decision record describes the code of its time
 		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, path)
 		for line := range strings.Lines(string(text)) {
 			for cell := range strings.SplitSeq(line, "|") {
 				n, wrong := judgeCell(cell, tests)

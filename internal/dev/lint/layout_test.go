@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 func TestDocs_TopicPagesAreShort(t *testing.T) {
@@ -30,10 +32,7 @@ func TestDocs_PathsInCodeExist(t *testing.T) {
 		if f.test {
 			continue
 		}
-		text, err := os.ReadFile(filepath.Join(root, f.path))
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, filepath.Join(root, f.path))
 		for _, path := range docPath.FindAllString(string(text), -1) {
 			if found++; !leads("", root, path) {
 				t.Errorf("%s names %s, which does not exist", f.path, path)

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 var (
@@ -27,10 +29,7 @@ func TestDocs_LinksLeadSomewhere(t *testing.T) {
 	}
 	found := 0
 	for _, page := range pages {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, page)
 		for _, m := range linked.FindAllStringSubmatch(string(text), -1) {
 			dir, target := filepath.Dir(page), m[1]
 			if m[2] != "" {

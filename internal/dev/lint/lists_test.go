@@ -1,19 +1,17 @@
 package lint
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 // readList returns the lines of a file, without blank lines and comments.
 func readList(t *testing.T, path string) []string {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testio.ReadFile(t, path)
 	var list []string
 	for line := range strings.Lines(string(text)) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {

@@ -2,12 +2,13 @@ package lint
 
 import (
 	"go/ast"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 // rpcs lists every method of api/proto as Service/Method.
@@ -20,10 +21,7 @@ func rpcs(t *testing.T) []string {
 	line := regexp.MustCompile(`^\s*(service|rpc)\s+(\w+)`)
 	var all []string
 	for _, path := range files {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testio.ReadFile(t, path)
 		service := ""
 		for _, l := range strings.Split(string(text), "\n") {
 			switch m := line.FindStringSubmatch(l); {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 // enterRoot changes to the root of this repository, and returns its tests.
@@ -32,10 +34,7 @@ func output(t *testing.T, args ...string) string {
 
 func TestTable_NamesTargetsAndTestsThatExist(t *testing.T) {
 	known := enterRoot(t)
-	makefile, err := os.ReadFile("Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
+	makefile := testio.ReadFile(t, "Makefile")
 	seen := map[string]bool{"run": true, "parts": true, "list": true, "changed": true}
 	for _, p := range slices.Concat(parts, suites) {
 		if seen[p.name] || (p.make == "") == (len(p.steps)+len(p.builds) == 0) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,13 +18,12 @@ import (
 	"supercluster/kubernetes/internal/inject"
 	"supercluster/test/testutil/need"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testio"
 )
 
 func TestController(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "secrets.key")
-	if err := os.WriteFile(key, []byte(base64.StdEncoding.EncodeToString([]byte(rand.Text() + rand.Text())[:32])), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, key, base64.StdEncoding.EncodeToString([]byte(rand.Text() + rand.Text())[:32]))
 	region, err := procs.GroupFor(t).StartRegionAt(t.Context(), need.Server(t), 1, procs.Place{Settings: map[string]any{"secrets": map[string]string{"key": key}}})
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/router"
 	"supercluster/proxy/internal/upstream"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/xds"
 	"supercluster/xds/resources"
@@ -33,7 +34,7 @@ type hostFollower struct {
 }
 
 func followHosts(t *testing.T, s *server, gateway string, links bool) *hostFollower {
-	f := &hostFollower{T: t, stream: testxds.OpenDelta(t, testxds.Dial(t, s.address)), hosts: map[string]*routev3.VirtualHost{}}
+	f := &hostFollower{T: t, stream: testxds.OpenDelta(t, testgrpc.Dial(t, s.address)), hosts: map[string]*routev3.VirtualHost{}}
 	f.table = router.New(upstream.NewSet(nil, nil, nil), nil)
 	f.table.Use(router.Policies{Builders: []filter.Builder{func(p *pb.BuiltinPolicies, _ *filter.Scope) (filter.Filter, error) {
 		text := p.String()

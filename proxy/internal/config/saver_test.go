@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"supercluster/test/testutil/testio"
 	"supercluster/xds/resources"
 )
 
@@ -35,11 +36,7 @@ func save(t testing.TB, s *saver, name string, size int) []byte {
 	if err := s.flush(); err != nil {
 		t.Fatal(err)
 	}
-	data, err := os.ReadFile(s.path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return data
+	return testio.ReadFile(t, s.path)
 }
 
 func requireSaved(t *testing.T, data []byte, want string) {

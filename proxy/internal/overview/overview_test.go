@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 func get(s *Status, target, accept string) *httptest.ResponseRecorder {
@@ -64,10 +65,7 @@ func TestHandler_Negotiates(t *testing.T) {
 }
 
 func TestStyle_HasTheValuesOfTheUI(t *testing.T) {
-	theme, err := os.ReadFile("../../../ui/src/styles/theme.css")
-	if err != nil {
-		t.Fatal(err)
-	}
+	theme := testio.ReadFile(t, "../../../ui/src/styles/theme.css")
 	for _, declaration := range regexp.MustCompile(`--[a-z-]+: [^;]+;`).FindAllString(style, -1) {
 		if !strings.Contains(string(theme), declaration) {
 			t.Errorf("the UI does not have %s", declaration)

@@ -22,6 +22,7 @@ import (
 	"supercluster/test/testutil/bubble"
 	"supercluster/test/testutil/testca"
 	"supercluster/test/testutil/testdiscovery"
+	"supercluster/test/testutil/testio"
 )
 
 // fakeAPI serves one slice on each page, and the events that it is sent. An empty event ends a watch.
@@ -213,9 +214,7 @@ func TestFollow_InCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, token := range []string{"first", "second"} {
-			if err := os.WriteFile(filepath.Join(dir, "token"), []byte(token), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testio.WriteFile(t, filepath.Join(dir, "token"), token)
 			if i == 0 {
 				r.Follow(p)
 			} else {

@@ -4,7 +4,6 @@
 package fakeserver
 
 import (
-	"net"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testio"
 )
 
 // Name is the name of the region.
@@ -168,10 +168,7 @@ type Server struct {
 // Serve starts a server that stops at the end of the test.
 func (r *Region) Serve(t testing.TB, options ...grpc.ServerOption) *Server {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	s, g := &Server{Address: l.Addr().String(), region: r}, grpc.NewServer(options...)
 	pb.RegisterSubscriptionServiceServer(g, s)
 	pb.RegisterSecretServiceServer(g, s)

@@ -4,12 +4,13 @@ package fuzzing
 import (
 	"go/scanner"
 	"go/token"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 // Seeds returns the string literals in the tests of the current package that match a regular
@@ -25,10 +26,7 @@ func SeedsIn(f testing.TB, directory, pattern string) (all []string) {
 	wanted := regexp.MustCompile(pattern)
 	files, _ := filepath.Glob(filepath.Join(directory, "*_test.go")) // fails only for a malformed pattern
 	for _, file := range files {
-		source, err := os.ReadFile(file)
-		if err != nil {
-			f.Fatal(err)
-		}
+		source := testio.ReadFile(f, file)
 		var s scanner.Scanner
 		s.Init(token.NewFileSet().AddFile(file, -1, len(source)), source, nil, 0)
 		for _, kind, literal := s.Scan(); kind != token.EOF; _, kind, literal = s.Scan() {

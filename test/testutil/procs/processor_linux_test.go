@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"supercluster/test/testutil/testio"
 )
 
 // Processes of a group that shares the processors out have one each, in turn; this process keeps all that it had.
@@ -48,10 +50,7 @@ func TestGroup_OneProcessor(t *testing.T) {
 // allowed gives the processors that a process may use, as the system lists them.
 func allowed(t *testing.T, pid int) string {
 	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := testio.ReadFile(t, fmt.Sprintf("/proc/%d/status", pid))
 	_, list, _ := strings.Cut(string(b), "Cpus_allowed_list:")
 	list, _, _ = strings.Cut(list, "\n")
 	return strings.TrimSpace(list)

@@ -3,7 +3,6 @@ package testcli
 import (
 	"bytes"
 	"encoding/json"
-	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"supercluster/internal/base/syntax"
+	"supercluster/test/testutil/testio"
 )
 
 // Generated documentation, relative to a package that is two directories below the root.
@@ -69,10 +69,7 @@ var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
 
 // PageCommands returns the shell blocks of a page of docs by their heading.
 func PageCommands(t *testing.T, page string) map[string]string {
-	text, err := os.ReadFile("../../docs/" + page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testio.ReadFile(t, "../../docs/"+page)
 	all := map[string]string{}
 	for _, section := range regexp.MustCompile(`\n###? `).Split(string(text), -1) {
 		heading, _, _ := strings.Cut(section, "\n")

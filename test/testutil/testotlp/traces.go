@@ -2,7 +2,6 @@ package testotlp
 
 import (
 	"context"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -10,6 +9,8 @@ import (
 
 	coltrace "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/grpc"
+
+	"supercluster/test/testutil/testio"
 )
 
 // TraceCollector takes spans as an OTLP collector does and remembers which trace each belongs to.
@@ -55,10 +56,7 @@ func (c *TraceCollector) Joined(names ...string) bool {
 // CollectTraces runs a TraceCollector and gives its URL.
 func CollectTraces(t *testing.T) (*TraceCollector, string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	c := &TraceCollector{Traces: map[string][]string{}}
 	server := grpc.NewServer()
 	coltrace.RegisterTraceServiceServer(server, c)

@@ -9,7 +9,6 @@ import (
 	"context"
 	"encoding/pem"
 	"fmt"
-	"log"
 	"log/slog"
 	"net/http/httptest"
 	"os"
@@ -18,6 +17,8 @@ import (
 
 	"github.com/zitadel/oidc/v3/example/server/exampleop"
 	"github.com/zitadel/oidc/v3/example/server/storage"
+
+	"supercluster/test/testutil/testio"
 )
 
 func main() {
@@ -28,9 +29,7 @@ func main() {
 	s.Config.Handler = exampleop.SetupServer(issuer, store, slog.New(slog.DiscardHandler), false)
 	s.StartTLS()
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
-	if err := os.WriteFile("provider.pem", certificate, 0o600); err != nil {
-		log.Fatal(err)
-	}
+	testio.WriteFile(log, "provider.pem", certificate)
 	fmt.Println(issuer)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

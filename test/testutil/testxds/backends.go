@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testio"
 )
 
 func FreePort(t testing.TB) int {
@@ -87,10 +88,7 @@ func LocalAddress(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 // ServeOn serves HTTP on a free port until the test ends.
 func ServeOn(t *testing.T, srv *http.Server) int {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = srv.Serve(l) })
 	t.Cleanup(func() { srv.Close(); serving.Wait() })

@@ -7,22 +7,20 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
 	xdsclient "google.golang.org/grpc/xds"
 
+	"supercluster/test/testutil/testgrpc"
+	"supercluster/test/testutil/testio"
 	"supercluster/xds/resources"
 )
 
 // GRPCBackend starts a gRPC server and returns its port.
 func GRPCBackend(t testing.TB) int {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	g := grpc.NewServer()
 	healthpb.RegisterHealthServer(g, health.NewServer())
 	var serving sync.WaitGroup
@@ -47,11 +45,7 @@ func GRPCClientWith(t testing.TB, name string, o resources.GRPCBootstrapOptions)
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := grpc.NewClient("xds:///"+name, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithResolvers(resolver))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	conn := testgrpc.Dial(t, "xds:///"+name, grpc.WithResolvers(resolver))
 	return healthpb.NewHealthClient(conn)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"os"
 	"strings"
 	"sync"
@@ -17,11 +16,11 @@ import (
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -35,16 +34,6 @@ func Everyone(context.Context) access.Principal {
 	return access.Principal{Name: "test", Role: access.RoleDev}
 }
 
-func Dial(t testing.TB, address string) *grpc.ClientConn {
-	t.Helper()
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
-}
-
 // Server is the part of xds.Server that this package uses.
 type Server interface {
 	Register(grpc.ServiceRegistrar)
@@ -56,10 +45,7 @@ type Server interface {
 // Serve runs s on g until the test ends or stop is called. It returns when s has published its first view.
 func Serve(t testing.TB, s Server, g *grpc.Server) (address string, stop func()) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testio.Listen(t)
 	s.Register(g)
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup

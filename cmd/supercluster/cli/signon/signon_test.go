@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth/oidc"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testoidc"
 )
 
@@ -95,9 +95,7 @@ func TestCommands_RejectBadInput(t *testing.T) {
 	defer func(path string) { serviceAccountToken = path }(serviceAccountToken)
 	serviceAccountToken = filepath.Join(dir, "pod-token")
 	private := filepath.Join(dir, "key.pem")
-	if err := os.WriteFile(private, []byte(strings.ReplaceAll(id.PEM(), "PUBLIC", "PRIVATE")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testio.WriteFile(t, private, strings.ReplaceAll(id.PEM(), "PUBLIC", "PRIVATE"))
 	const add = "issuer add a --url https://id.example"
 	for args, want := range map[string]string{
 		"login --device --jwt-file -":      "cannot be used together",
