@@ -37,9 +37,7 @@ templates:
 
 func TestReadConfig_Errors(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.Symlink("b", "link"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Symlink("b", "link"))
 	one := func(fields string) string { return "templates: [{source: a, destination: b, " + fields + "}]" }
 	for text, want := range map[string]string{
 		"":                             "exactly one document",

@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/test/testutil/fakeserver"
+	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/wait"
 )
 
@@ -34,7 +35,7 @@ func cacheText(tenant string, confirmed time.Time) string {
 func cachedFixture(t *testing.T, text string, configure ...func(*client.Config)) (f *fixture, path string) {
 	dir := t.TempDir()
 	path = filepath.Join(dir, "cache")
-	writeFile(t, path, text)
+	testio.WriteFile(t, path, text)
 	return setup(t, append(configure, cacheIn(dir))...), path
 }
 

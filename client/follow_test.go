@@ -137,7 +137,7 @@ func TestStream_RejectedTargetIsTriedAgain(t *testing.T) {
 
 func TestStream_RevokedTokenIsReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
-	writeFile(t, path, "\ufefffirst-secret\r\n")
+	testio.WriteFile(t, path, "\ufefffirst-secret\r\n")
 	f := setup(t, func(c *client.Config) { c.Token, c.Servers = client.TokenFile(path), append(c.Servers, down) })
 	f.server.Token.Store(new("first-secret"))
 	h := watch[int](t, f, "n", client.Default(0))
@@ -151,7 +151,7 @@ func TestStream_RevokedTokenIsReplaced(t *testing.T) {
 	equal(t, err.Error(), "the token was revoked: gRPC code Unauthenticated")
 	equal(t, status.Code(err), codes.Unauthenticated)
 	f.Put("n", "1")
-	writeFile(t, path, "second-secret")
+	testio.WriteFile(t, path, "second-secret")
 	awaitValue(t, h.Get, 1)
 }
 
@@ -160,24 +160,19 @@ func TestTokenFile(t *testing.T) {
 	source := client.TokenFile(path)
 	wantKind(t, errorOf(source()), os.ErrNotExist)
 	for _, text := range []string{"", "two secrets"} {
-		writeFile(t, path, text)
+		testio.WriteFile(t, path, text)
 		if _, err := source(); !errors.Is(err, client.ErrInvalid) || strings.Contains(err.Error(), "secrets") {
 			t.Errorf("%q: error %v", text, err)
 		}
 	}
 	for _, text := range []string{"secret\n", "", "\ufeffsecret", "\xff\xfes\x00e\x00c\x00r\x00e\x00t\x00\r\x00\n\x00"} {
-		writeFile(t, path, text)
+		testio.WriteFile(t, path, text)
 		equal(t, must(source())(t), "secret")
 	}
 	secret := strings.Repeat("b", 59)
 	if _, err := client.TokenFile("sct_" + strings.Repeat("a", 16) + "_" + secret)(); err == nil || strings.Contains(err.Error(), secret) {
 		t.Errorf("a token in place of the path gives the error %v", err)
 	}
-}
-
-func writeFile(t *testing.T, path, text string) {
-	t.Helper()
-	testio.WriteFile(t, path, text)
 }
 
 // Each revision writes its own number to "p/last" and to some other entries, and deletes some. Whatever

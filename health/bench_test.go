@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/test/testutil/cputime"
 	"supercluster/test/testutil/wait"
 )
 
@@ -38,14 +38,6 @@ func hundredThousand(b *testing.B, ttl float64) (*region, []*pb.HeartbeatTarget)
 	return r, targets
 }
 
-func cpu() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 // BenchmarkHeartbeats measures the processor time of one heartbeat among 100,000 sessions, in batches of 100: in a
 // call to the owner, and in a message from another node, decoding included. cores@10k/s is the cost of 10,000 per
 // second.
@@ -68,12 +60,12 @@ func BenchmarkHeartbeats(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			_, before := r.counts()
-			start, at := cpu(), 0
+			start, at := cputime.Used(), 0
 			for b.Loop() {
 				one(at)
 				at = (at + batch) % len(targets)
 			}
-			each := float64(cpu()-start) / float64(b.N) / batch
+			each := float64(cputime.Used()-start) / float64(b.N) / batch
 			b.ReportMetric(each, "cpu-ns/heartbeat")
 			b.ReportMetric(each*10000/1e9, "cores@10k/s")
 			if _, s := r.counts(); s != 0 && before == 0 {
@@ -164,9 +156,9 @@ func BenchmarkProbes(b *testing.B) {
 	for range 20000 {
 		<-count
 	}
-	start := cpu()
+	start := cputime.Used()
 	for b.Loop() {
 		<-count
 	}
-	b.ReportMetric(float64(cpu()-start)/float64(b.N), "cpu-ns/probe")
+	b.ReportMetric(float64(cputime.Used()-start)/float64(b.N), "cpu-ns/probe")
 }

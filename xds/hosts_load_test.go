@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/cputime"
 )
 
 // BenchmarkRouteChange measures what a changed route costs beside a changed endpoint, with few and with many routes: server
@@ -21,14 +22,14 @@ func BenchmarkRouteChange(b *testing.B) {
 				r.Route(b, fmt.Sprintf("r%05d", n), fmt.Sprintf("h%05d.example", n), "/", serviceName(n%2))
 			}
 			s := start(b, r)
-			cpu := cpuTime()
+			cpu := cputime.Used()
 			c := startClients(b, load{Address: s.address, Streams: streams, Clusters: 2, Delta: true, Hosts: routes})
 			c.wait(b, "ready")
-			b.ReportMetric(float64((cpuTime()-cpu).Microseconds())/1000/streams, "load-server-ms/client")
+			b.ReportMetric(float64((cputime.Used()-cpu).Microseconds())/1000/streams, "load-server-ms/client")
 			changes := 0
 			measure := func(what string, change func(n int)) {
 				var median, last []float64
-				before, cpu := s.stats.responseBytes.Load(), cpuTime()
+				before, cpu := s.stats.responseBytes.Load(), cputime.Used()
 				for range b.N {
 					changes++
 					at := time.Now().UnixNano()
@@ -37,7 +38,7 @@ func BenchmarkRouteChange(b *testing.B) {
 					median, last = append(median, float64(got[1]-at)/1e6), append(last, float64(got[3]-at)/1e6)
 					time.Sleep(20 * time.Millisecond) // wait for the acknowledgements
 				}
-				cpu = cpuTime() - cpu
+				cpu = cputime.Used() - cpu
 				slices.Sort(median)
 				slices.Sort(last)
 				b.ReportMetric(median[len(median)/2], what+"-p50-ms")

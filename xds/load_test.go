@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -24,6 +23,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/cputime"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -326,14 +326,6 @@ func fill(t testing.TB, r *registryOf, services, instances int) {
 	}
 }
 
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 func residentKB() int {
 	b, err := os.ReadFile("/proc/self/status")
 	if err != nil {
@@ -375,10 +367,10 @@ func fanOut(b *testing.B, l load) {
 	s := start(b, r)
 	l.Address = s.address
 	before := residentKB()
-	begin, cpu := time.Now(), cpuTime()
+	begin, cpu := time.Now(), cputime.Used()
 	c := startClients(b, l)
 	c.wait(b, "ready")
-	loaded, loadCPU := time.Since(begin), cpuTime()-cpu
+	loaded, loadCPU := time.Since(begin), cputime.Used()-cpu
 	wait.For(b, patience, "everything acknowledged", func() bool {
 		for _, st := range s.snapshot() {
 			if !st.session.Load().oldest().IsZero() {
@@ -390,7 +382,7 @@ func fanOut(b *testing.B, l load) {
 	memory := residentKB() - before
 
 	var first, median, last []time.Duration
-	cpu = cpuTime()
+	cpu = cputime.Used()
 	b.ResetTimer()
 	for n := range b.N {
 		at := time.Now().UnixNano()
@@ -402,7 +394,7 @@ func fanOut(b *testing.B, l load) {
 		time.Sleep(20 * time.Millisecond) // wait for the acknowledgements
 	}
 	b.StopTimer()
-	cpu = cpuTime() - cpu
+	cpu = cputime.Used() - cpu
 	c.stop()
 	ms := func(d []time.Duration) float64 {
 		slices.Sort(d)

@@ -9,6 +9,7 @@ import (
 
 	"supercluster/registry"
 	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/cputime"
 )
 
 func TestPacer_HoldsOnlyServicesAndOnlyUnderLoad(t *testing.T) {
@@ -80,12 +81,12 @@ func BenchmarkOneByOne(b *testing.B) {
 			c.wait(b, "ready")
 			c.stop() // resources stay up to date after the first client of a kind
 			for b.Loop() {
-				began := cpuTime()
+				began := cputime.Used()
 				for port := range size {
 					r.Register(b, serviceName(0), 10_000+port)
 					time.Sleep(time.Millisecond)
 				}
-				b.ReportMetric(float64((cpuTime()-began).Microseconds())/float64(size), "cpu-us/instance")
+				b.ReportMetric(float64((cputime.Used()-began).Microseconds())/float64(size), "cpu-us/instance")
 			}
 			b.ReportMetric(0, "ns/op")
 		})

@@ -33,6 +33,7 @@ import (
 	"supercluster/region/regioninfo"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/cputime"
 	"supercluster/test/testutil/testca"
 	"supercluster/test/testutil/wait"
 )
@@ -396,14 +397,14 @@ func BenchmarkAudit(b *testing.B) {
 			if s.core.Quotas = core.NewQuotas(core.Limits{WriteRate: 1e9}, ""); state == "on" {
 				s.cfg.Audit.Log = runAuditLog(b, b.TempDir(), 4<<20)
 			}
-			u, before := s.unaries[pb.ConfigService_PutConfig_FullMethodName], cpuTime(b)
+			u, before := s.unaries[pb.ConfigService_PutConfig_FullMethodName], cputime.Used()
 			b.ReportAllocs()
 			for b.Loop() {
 				if _, err := s.serveUnary(b.Context(), u, func(e *envelope) error { return proto.Unmarshal(raw, e.msg.(proto.Message)) }, nil); err != nil {
 					b.Fatal(err)
 				}
 			}
-			b.ReportMetric(float64((cpuTime(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
+			b.ReportMetric(float64((cputime.Used()-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
 		})
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
+	"supercluster/test/testutil/cputime"
 	"supercluster/test/testutil/wait"
 )
 
@@ -247,7 +248,7 @@ func BenchmarkBatch(b *testing.B) {
 				write.Id, request.Writes = uint64(id), append(request.Writes, write)
 			}
 			for deferred, stream := range streams {
-				before := cpuTime(b)
+				before := cputime.Used()
 				err := stream.Send(request)
 				for left := size; left > 0; {
 					response, failed := stream.Recv()
@@ -258,7 +259,7 @@ func BenchmarkBatch(b *testing.B) {
 						b.Fatal(err)
 					}
 				}
-				spent[fmt.Sprintf("cpu-ns/%s/deferred=%t", path.Base(w.method), deferred)] += cpuTime(b) - before
+				spent[fmt.Sprintf("cpu-ns/%s/deferred=%t", path.Base(w.method), deferred)] += cputime.Used() - before
 			}
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
-	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/cputime"
 	"supercluster/test/testutil/testio"
 )
 
@@ -171,16 +171,6 @@ func BenchmarkWire(b *testing.B) {
 	b.Run("get", func(b *testing.B) { benchWire(b, benchServer(b).newGRPC()) })
 }
 
-// cpuTime is the processor time of this process: client and server.
-func cpuTime(b *testing.B) time.Duration {
-	b.Helper()
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 func benchWire(b *testing.B, g *grpc.Server) {
 	b.Helper()
 	lis := testio.Listen(b)
@@ -197,7 +187,7 @@ func benchWire(b *testing.B, g *grpc.Server) {
 	b.ReportAllocs()
 	b.SetParallelism(32)
 	b.ResetTimer()
-	before := cpuTime(b)
+	before := cputime.Used()
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
 			if _, err := client.GetConfig(b.Context(), benchGet); err != nil {
@@ -208,7 +198,7 @@ func benchWire(b *testing.B, g *grpc.Server) {
 	})
 	b.StopTimer()
 	// On a machine that does other things too, the time on its processors says more than the clock.
-	b.ReportMetric(float64((cpuTime(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(float64((cputime.Used()-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
 	_ = conn.Close()
 	g.Stop()
 	<-done

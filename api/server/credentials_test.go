@@ -25,6 +25,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/cputime"
 	"supercluster/test/testutil/testca"
 	"supercluster/test/testutil/wait"
 )
@@ -208,7 +209,7 @@ func BenchmarkTokenReads(b *testing.B) {
 	var took, cpu [2]time.Duration
 	round := func(side int) {
 		var calls sync.WaitGroup
-		began, cpuBefore := time.Now(), cpuTime(b)
+		began, cpuBefore := time.Now(), cputime.Used()
 		for range callers {
 			calls.Go(func() {
 				for range callsEach {
@@ -221,7 +222,7 @@ func BenchmarkTokenReads(b *testing.B) {
 		}
 		calls.Wait()
 		took[side] += time.Since(began)
-		cpu[side] += cpuTime(b) - cpuBefore
+		cpu[side] += cputime.Used() - cpuBefore
 	}
 	round(0)
 	round(1)

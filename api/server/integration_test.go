@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region"
+	"supercluster/test/testutil/cputime"
 	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testnode"
 	"supercluster/test/testutil/wait"
@@ -139,7 +140,7 @@ func BenchmarkIntegration(b *testing.B) {
 		b.Run(bb.name, func(b *testing.B) {
 			b.ReportAllocs()
 			b.SetParallelism(32)
-			before := cpuTime(b)
+			before := cputime.Used()
 			b.RunParallel(func(p *testing.PB) {
 				for p.Next() {
 					if err := bb.call(b.Context()); err != nil {
@@ -148,7 +149,7 @@ func BenchmarkIntegration(b *testing.B) {
 					}
 				}
 			})
-			b.ReportMetric(float64((cpuTime(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
+			b.ReportMetric(float64((cputime.Used()-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/bench/measure"
+	"supercluster/test/testutil/wait"
 )
 
 // change gives an instance of a service a new weight. Its delay counts from the given time.
@@ -64,7 +65,7 @@ func (f *fleet) churn(ctx context.Context) error {
 					continue
 				}
 				due := began.Add(time.Duration(n) * time.Second / time.Duration(f.opt.Rate))
-				if err := sleep(writing, time.Until(due)); err != nil {
+				if err := wait.Sleep(writing, time.Until(due)); err != nil {
 					return err
 				}
 				if err := f.change(writing, service, due); err != nil {

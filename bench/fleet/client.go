@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	apistatus "supercluster/api/status"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/wait"
 )
 
 // client calls the API of a region.
@@ -45,7 +46,7 @@ func (c *client) call(ctx context.Context, fn func(context.Context, *grpc.Client
 		}
 		c.conns[node].ResetConnectBackoff()
 		c.current.CompareAndSwap(node, (node+1)%Nodes)
-		if sleep(ctx, 20*time.Millisecond) != nil {
+		if wait.Sleep(ctx, 20*time.Millisecond) != nil {
 			return err
 		}
 	}

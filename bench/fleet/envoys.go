@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/wait"
 )
 
 const (
@@ -112,14 +113,14 @@ func (f *fleet) startRequests(ctx context.Context, caller *procs.Process, url st
 	var last error
 	ready := func(ctx context.Context) bool {
 		last = request(ctx, client, url)
-		return sleep(ctx, requestInterval) == nil && last == nil
+		return wait.Sleep(ctx, requestInterval) == nil && last == nil
 	}
 	if err := procs.WaitUntil(starting, "a request through "+caller.Name, ready, caller); err != nil {
 		return fmt.Errorf("%w: %w\n%s", err, last, caller.Tail())
 	}
 	f.background(func(ctx context.Context) error {
 		defer client.CloseIdleConnections()
-		for sleep(ctx, requestInterval) == nil {
+		for wait.Sleep(ctx, requestInterval) == nil {
 			err := request(ctx, client, url)
 			f.envoys.requests.Add(1)
 			if err != nil && ctx.Err() == nil && f.envoys.failed.Add(1) <= 10 {

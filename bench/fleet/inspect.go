@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"supercluster/test/testutil/wait"
 )
 
 func fetch(client *http.Client, req *http.Request) ([]byte, error) {
@@ -99,7 +101,7 @@ func (f *fleet) profile(ctx context.Context, phase string) (stop func() error) {
 	save := func(node int, what, name string) error {
 		data, err := f.region.pprof(ctx, node, what)
 		if err != nil {
-			return sleep(ctx, 50*time.Millisecond) // the server is restarting
+			return wait.Sleep(ctx, 50*time.Millisecond) // the server is restarting
 		}
 		return os.WriteFile(filepath.Join(dir, name+".pprof"), data, 0o600)
 	}

@@ -22,6 +22,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/measure"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 const (
@@ -135,7 +136,7 @@ func watchReadiness(ctx context.Context, urls []string, secure *tls.Config) (sto
 	var group sync.WaitGroup
 	for n, url := range urls {
 		group.Go(func() {
-			for failed := false; ready[n].IsZero() && sleep(ctx, probeInterval/2) == nil; {
+			for failed := false; ready[n].IsZero() && wait.Sleep(ctx, probeInterval/2) == nil; {
 				began := time.Now()
 				req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 				if err == nil {
@@ -233,7 +234,7 @@ func (c *client) addChecks(ctx context.Context) error {
 		if err = c.heartbeat(ctx); err == nil && c.passing(ctx) {
 			return nil
 		}
-		err = errors.Join(err, sleep(ctx, probeInterval))
+		err = errors.Join(err, wait.Sleep(ctx, probeInterval))
 	}
 	return fmt.Errorf("waiting for the TTL checks to pass: %w", err)
 }

@@ -93,13 +93,8 @@ func (r *region) leader(ctx context.Context) (node int, err error) {
 func (r *region) cli(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, r.binary, append(args, "--server", strings.Join(r.GRPC, ","), "--timeout", patience.String(),
 		"--ca", r.file("ca.pem"), "--cert", r.file(operator+".pem"), "--key", r.file(operator+".key"))...)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("supercluster %s %s: %w: %s", args[0], args[1], err, stderr.String())
-	}
-	return out, nil
+	out, err := procs.Output(cmd)
+	return []byte(out), err
 }
 
 // restart starts a server whose process has ended.
@@ -134,13 +129,4 @@ func (r *region) alive() error {
 		}
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
 }

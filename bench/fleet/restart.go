@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/wait"
 )
 
 // restartLeader stops the leader with SIGTERM, and starts it again.
@@ -77,7 +78,7 @@ func (f *fleet) settle(ctx context.Context) error {
 	})
 	for n, last := 0, int64(-1); err == nil && n < 10 && last != f.counters.Responses.Load(); n++ {
 		last = f.counters.Responses.Load()
-		err = sleep(ctx, 200*time.Millisecond)
+		err = wait.Sleep(ctx, 200*time.Millisecond)
 	}
 	return err
 }
@@ -91,7 +92,7 @@ func (f *fleet) rebalance(ctx context.Context) error {
 		if 4*Nodes*slices.Min(streams[:]) >= 3*len(f.sidecars) || f.result.Rebalancing >= f.opt.Rebalance {
 			return nil
 		}
-		if err := sleep(ctx, 100*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"supercluster/bench/fleet/sidecar"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // Options configure a run.
@@ -138,11 +139,11 @@ func (f *fleet) steps() []step {
 	steps := []step{phase("registration", f.populate), f.newSidecars, f.startEnvoys, phase("first load", f.firstLoad)}
 	restartAll := phase(RestartAllPhase, f.restartAll)
 	if f.opt.Restarts > 0 {
-		steps = append(steps, phase("idle", func(ctx context.Context) error { return sleep(ctx, f.reportInterval) }), heap)
+		steps = append(steps, phase("idle", func(ctx context.Context) error { return wait.Sleep(ctx, f.reportInterval) }), heap)
 		return append(steps, slices.Repeat([]step{restartAll}, f.opt.Restarts)...)
 	}
 	return append(steps, heap,
-		phase("idle", func(ctx context.Context) error { return sleep(ctx, f.opt.Duration) }),
+		phase("idle", func(ctx context.Context) error { return wait.Sleep(ctx, f.opt.Duration) }),
 		phase("single changes", f.singleChanges),
 		phase("shared changes", f.sharedChanges),
 		phase("churn", f.churn),
@@ -197,7 +198,7 @@ func (f *fleet) await(ctx context.Context, what string, missing func() int) erro
 		if time.Since(changed) > patience {
 			return fmt.Errorf("waited %s for %d %s without progress%s%s", patience, n, what, f.lastError(), f.firstWaiting())
 		}
-		if err := errors.Join(f.region.alive(), sleep(ctx, 5*time.Millisecond)); err != nil {
+		if err := errors.Join(f.region.alive(), wait.Sleep(ctx, 5*time.Millisecond)); err != nil {
 			return err
 		}
 	}

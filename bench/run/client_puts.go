@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -20,6 +19,7 @@ import (
 	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
 	"supercluster/client"
+	"supercluster/test/testutil/cputime"
 	"supercluster/test/testutil/procs"
 )
 
@@ -40,7 +40,7 @@ type clientWriter struct {
 // load runs closed loops of puts, and returns a figure for each of clientPutsUnits.
 func (w clientWriter) load(run time.Duration) ([len(clientPutsUnits)]float64, error) {
 	took, errs := make([][]time.Duration, clientPutsGoroutines), make([]error, clientPutsGoroutines)
-	began, servers, own := time.Now(), cpuOf(w.servers), clientPutsCPU()
+	began, servers, own := time.Now(), cpuOf(w.servers), cputime.Used()
 	var callers sync.WaitGroup
 	for i := range clientPutsGoroutines {
 		callers.Go(func() {
@@ -51,17 +51,10 @@ func (w clientWriter) load(run time.Duration) ([len(clientPutsUnits)]float64, er
 		})
 	}
 	callers.Wait()
-	elapsed, servers, own := time.Since(began), cpuOf(w.servers)-servers, clientPutsCPU()-own
+	elapsed, servers, own := time.Since(began), cpuOf(w.servers)-servers, cputime.Used()-own
 	x := measure.Summary(slices.Concat(took...), elapsed)
 	perPut := func(d time.Duration) float64 { return float64(d) / 1e3 / float64(max(x.Operations, 1)) }
 	return [...]float64{x.PerSecond(), float64(x.P50) / 1e3, float64(x.P99) / 1e3, perPut(servers), perPut(own)}, cmp.Or(errs...)
-}
-
-// clientPutsCPU returns the CPU time of this process.
-func clientPutsCPU() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // benchClientPuts compares our Go client, which batches writes, with etcd's, which does not.

@@ -16,6 +16,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/measure"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // controlPlane is a control plane that one real Envoy follows.
@@ -250,10 +251,8 @@ func leaveAndReturn(ctx context.Context, plane *controlPlane) error {
 		if err := step(ctx); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := wait.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return err
 		}
 	}
 	return nil

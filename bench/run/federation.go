@@ -14,6 +14,7 @@ import (
 	"supercluster/bench/measure"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
+	"supercluster/test/testutil/wait"
 )
 
 // The lines of the benchmark: between each two of three regions, one way.
@@ -209,10 +210,8 @@ func (s *fedStage) usage() usage {
 // idle measures what regions cost that have nothing to tell each other.
 func (s *fedStage) idle(ctx context.Context) ([]measure.Row, error) {
 	before, begin := s.usage(), time.Now()
-	select {
-	case <-time.After(s.length / 2):
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := wait.Sleep(ctx, s.length/2); err != nil {
+		return nil, err
 	}
 	after, took := s.usage(), time.Since(begin).Seconds()
 	var bytes, cpu float64

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -270,17 +271,11 @@ func (s *fedStage) write(ctx context.Context, rate int, all []*fedWriter, r *fed
 // settle waits until every watch has shown every change, and gives the flips that were changes: the health of a check is
 // written when it differs from what was written last, so the region's own watch says which were.
 func settle(ctx context.Context, own *fedWatch, watches []*fedWatch, acked map[string]time.Time, flips []string) ([]string, error) {
-	var wanted []string
-	for id := range acked {
-		wanted = append(wanted, id)
-	}
+	wanted := slices.Collect(maps.Keys(acked))
 	if err := own.shows(ctx, wanted); err != nil {
 		return nil, err
 	}
-	select { // a flip is written in the next round of the health runner
-	case <-time.After(time.Second):
-	case <-ctx.Done():
-	}
+	_ = wait.Sleep(ctx, time.Second) // a flip is written in the next round of the health runner
 	own.mu.Lock()
 	flips = slices.DeleteFunc(flips, func(id string) bool { _, ok := own.seen[id]; return !ok })
 	own.mu.Unlock()

@@ -103,14 +103,9 @@ func startOurVaultAPI(ctx context.Context, group *procs.Group, opt options) (*va
 	if err := s.await(ctx, "sys/health"); err != nil {
 		return nil, err
 	}
-	var said strings.Builder
-	cmd := exec.CommandContext(ctx, opt.binary, "rbac", "init", "--data-dir", data)
-	cmd.Stderr = &said
-	token, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("rbac init: %w: %s", err, said.String())
+	if s.token, err = procs.Output(exec.CommandContext(ctx, opt.binary, "rbac", "init", "--data-dir", data)); err != nil {
+		return nil, err
 	}
-	s.token = strings.TrimSpace(string(token))
 	return s, nil
 }
 

@@ -70,14 +70,9 @@ func (s proxySetup) startRegion(ctx context.Context) (string, error) {
 
 // command runs a command of our binary against a server, and returns its output.
 func (s proxySetup) command(ctx context.Context, server, input string, args ...string) (string, error) {
-	var said strings.Builder
 	cmd := exec.CommandContext(ctx, s.opt.binary, append(args, "--server", server)...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &said
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s: %w: %s", args[0], err, said.String())
-	}
-	return strings.TrimSpace(string(out)), nil
+	cmd.Stdin = strings.NewReader(input)
+	return procs.Output(cmd)
 }
 
 // startOurProxy starts a region and a gateway with the default settings.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -105,10 +106,7 @@ func Flip(dir string, random *rand.Rand) (Change, error) {
 	if err != nil {
 		return Change{}, err
 	}
-	var kinds []Kind
-	for kind := range all {
-		kinds = append(kinds, kind)
-	}
+	kinds := slices.Collect(maps.Keys(all))
 	if len(kinds) == 0 {
 		return Change{}, fmt.Errorf("%s has no files of a server", dir)
 	}

@@ -19,12 +19,7 @@ const (
 
 // Pause waits; false: ctx ended before.
 func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return ctx.Err() == nil // both may have come
-	}
+	return wait.Sleep(ctx, d) == nil && ctx.Err() == nil // both may have come
 }
 
 // Wait waits until problem gives none.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -64,7 +63,7 @@ func (r *runner) catchUp(ctx context.Context, records int) (took []time.Duration
 			return nil, err
 		}
 		took = append(took, time.Since(began))
-		leader, joiner := peakMemory(r.region.Servers[0]), peakMemory(r.region.Servers[1])
+		leader, joiner := r.region.Servers[0].PeakMemory(), r.region.Servers[1].PeakMemory()
 		r.Check(min(leader, joiner) > 0 && max(leader, joiner) < mostMemory, "%d records %s in %v; the leader had %d MB at most, the new node %d MB",
 			records, ways[i], took[i].Round(10*time.Millisecond), leader/1e6, joiner/1e6)
 	}
@@ -115,12 +114,4 @@ func (r *runner) restore(ctx context.Context) error {
 	}
 	_, err := r.command(ctx, "upgrade", "check", "--wait", "5m")
 	return err
-}
-
-// peakMemory is the most resident bytes that a process ever had; 0 when the system does not tell.
-func peakMemory(p *procs.Process) (bytes int64) {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
-	_, rest, _ := strings.Cut(string(status), "VmHWM:")
-	_, _ = fmt.Sscan(rest, &bytes)
-	return bytes << 10
 }

@@ -114,13 +114,8 @@ func (l *lifetime) begin(format string, args ...any) {
 // command runs the command line against the region, and gives its output.
 func (r *runner) command(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, r.binary, args...)
-	var problem strings.Builder
-	cmd.Env, cmd.Stderr = append(os.Environ(), "SUPERCLUSTER_SERVER="+strings.Join(r.region.GRPC, ",")), &problem
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("supercluster %s: %w: %s", strings.Join(args, " "), err, problem.String())
-	}
-	return strings.TrimSpace(string(out)), nil
+	cmd.Env = append(os.Environ(), "SUPERCLUSTER_SERVER="+strings.Join(r.region.GRPC, ","))
+	return procs.Output(cmd)
 }
 
 // upgradeAndBack upgrades all nodes with the feature level held, takes all back, and upgrades them for good.

@@ -148,12 +148,8 @@ func (s *scene) startEnvoy(ctx context.Context, name, listen string) error {
 }
 
 func (s *scene) cli(ctx context.Context, node int, input string, args ...string) ([]byte, error) {
-	var said strings.Builder
 	cmd := exec.CommandContext(ctx, s.binary, append(args, "--server", s.region.GRPC[node])...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &said
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("supercluster %s: %w: %s", strings.Join(args, " "), err, said.String())
-	}
-	return out, nil
+	cmd.Stdin = strings.NewReader(input)
+	out, err := procs.Output(cmd)
+	return []byte(out), err
 }

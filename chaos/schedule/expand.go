@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -178,12 +179,7 @@ func (w *Workload) Sum() (sum int) {
 // String says in one line what a nemesis is.
 func (n *Nemesis) String() string {
 	s := fmt.Sprintf("%s on %s from %d ms for %d ms", n.Kind, strings.Join(n.Targets, " and "), n.Start, n.Duration)
-	names := make([]string, 0, len(n.Parameters))
-	for name := range n.Parameters {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(n.Parameters)) {
 		s += fmt.Sprintf(", %s %d", name, n.Parameters[name])
 	}
 	return s

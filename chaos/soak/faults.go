@@ -18,6 +18,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/wan"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // abandonedClients is how many clients of each kind the fault abandon leaves behind.
@@ -46,7 +47,7 @@ func (r *run) step(ctx context.Context, s step) (err error) {
 	}
 	if err == nil {
 		r.say("%s %s and %s %s for %.1f s", s.faults[0].kind, active[0].target, s.faults[1].kind, active[1].target, s.hold.Seconds())
-		err = sleep(ctx, s.hold)
+		err = wait.Sleep(ctx, s.hold)
 	}
 	for _, in := range active {
 		err = errors.Join(err, in.heal())

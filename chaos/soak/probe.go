@@ -49,8 +49,8 @@ func (r *run) add(feature string, where any, every time.Duration, request func(c
 }
 
 func (p *probe) run(ctx context.Context) {
-	wait := rand.N(p.every)
-	for n := 1; sleep(ctx, wait) == nil; n++ {
+	interval := rand.N(p.every)
+	for n := 1; wait.Sleep(ctx, interval) == nil; n++ {
 		p.gate.Lock()
 		began := time.Now()
 		limited, cancel := context.WithTimeout(ctx, p.timeout)
@@ -60,7 +60,7 @@ func (p *probe) run(ctx context.Context) {
 		if ctx.Err() == nil {
 			p.record(began, time.Now(), err)
 		}
-		wait = p.every - time.Since(began)
+		interval = p.every - time.Since(began)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"supercluster/chaos/load"
 	"supercluster/client"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // addRegistryProbes starts two instances of the services web and echo in each region, and adds the clients that look them up.
@@ -55,7 +56,7 @@ func (r *run) addRegistryProbes(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			return errors.Join(sleep(ctx, time.Second), registration.Close(ctx))
+			return errors.Join(wait.Sleep(ctx, time.Second), registration.Close(ctx))
 		})
 		if err := errors.Join(r.addHealthCheck(ctx, region), r.addDiscovery(ctx, region)); err != nil {
 			return err

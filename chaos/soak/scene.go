@@ -195,7 +195,7 @@ func (r *run) quietPoint(ctx context.Context, round, rounds int, end time.Time) 
 	if r.defect == defectLeak {
 		r.leak(ctx)
 	}
-	if err := sleep(ctx, time.Until(end)); err != nil {
+	if err := wait.Sleep(ctx, time.Until(end)); err != nil {
 		return err
 	}
 	if err := r.settle(ctx); err != nil {
@@ -213,15 +213,6 @@ func (r *run) quietPoint(ctx context.Context, round, rounds int, end time.Time) 
 	r.say("round %d of %d: recovered in %.1f s; %.2f%% of %d requests succeeded; dc1-n1 has %d goroutines, %d descriptors and a heap of %d MiB",
 		round+1, rounds, recovery.Seconds(), r.report.Total.Percent, r.report.Total.Requests, u.Goroutines, u.Descriptors, u.Heap>>20)
 	return r.report.save(r.reportPath()) // so that a long run can be examined before it ends
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // eventually repeats try for the run's patience, with a time limit for each attempt.

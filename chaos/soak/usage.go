@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/wait"
 )
 
 // readings is how often goroutines and descriptors are counted at a quiet point. The lowest count is kept, because requests come and go.
@@ -56,7 +57,7 @@ func (r *run) measure(ctx context.Context, round int) (map[string]usage, error) 
 			}
 			all[name] = lowest(all[name], u)
 		}
-		if err := sleep(ctx, 200*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 200*time.Millisecond); err != nil {
 			return nil, err
 		}
 	}

@@ -77,13 +77,8 @@ func (w *world) write(name, content string) error {
 // command runs the CLI and returns its output.
 func (w *world) command(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, w.binary, args...)
-	var problem strings.Builder
-	cmd.Dir, cmd.Stderr = w.dir, &problem
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("supercluster %s: %w: %s%s", strings.Join(args, " "), err, out, problem.String())
-	}
-	return strings.TrimSpace(string(out)), nil
+	cmd.Dir = w.dir
+	return procs.Output(cmd)
 }
 
 // start starts the regions, joins them, and gives each its tenants and tokens.

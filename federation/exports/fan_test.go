@@ -3,7 +3,6 @@ package exports
 import (
 	"context"
 	"fmt"
-	"syscall"
 	"testing"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"supercluster/federation/local"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/test/testutil/cputime"
 	"supercluster/test/testutil/testfederation"
 )
 
@@ -147,11 +147,11 @@ func BenchmarkFanOut(b *testing.B) {
 	for _, receivers := range []int{0, 1, 10, 60} {
 		b.Run(fmt.Sprintf("receivers=%d", receivers), func(b *testing.B) {
 			f := newFan(b, receivers)
-			before := processor(b)
+			before := cputime.Used()
 			for b.Loop() {
 				f.change(b)
 			}
-			b.ReportMetric(float64(processor(b)-before)/float64(f.n), "cpu-ns/op")
+			b.ReportMetric(float64(cputime.Used()-before)/float64(f.n), "cpu-ns/op")
 			b.ReportMetric(float64(f.signs)/float64(f.n), "signs/op")
 		})
 	}
@@ -169,13 +169,4 @@ func drain(tb testing.TB, o *exportStream) (all []*feed.Message) {
 		}
 		all = append(all, messages...)
 	}
-}
-
-// processor gives the time that this process has used: others use the machine as well.
-func processor(b *testing.B) int64 {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return u.Utime.Nano() + u.Stime.Nano()
 }

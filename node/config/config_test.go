@@ -3,6 +3,7 @@ package config
 import (
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -12,7 +13,6 @@ import (
 	"pgregory.net/rapid"
 
 	"supercluster/internal/base/fault"
-	"supercluster/test/testutil/testio"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")
@@ -20,9 +20,14 @@ var update = flag.Bool("update", false, "rewrite golden files")
 func golden(t *testing.T, path string, got []byte) {
 	t.Helper()
 	if *update {
-		testio.WriteFile(t, path, got)
+		if err := os.WriteFile(path, got, 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
-	want := testio.ReadFile(t, path)
+	want, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if string(got) != string(want) {
 		t.Errorf("%s differs (run with -update to rewrite):\n%s", path, got)
 	}
@@ -31,7 +36,9 @@ func golden(t *testing.T, path string, got []byte) {
 func write(t *testing.T, name, content string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	testio.WriteFile(t, path, content)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	return path
 }
 
@@ -70,7 +77,9 @@ func TestLoad_AnyTextSurvivesPrinting(t *testing.T) {
 			t.Fatal(err)
 		}
 		path := filepath.Join(dir, "c.yaml")
-		testio.WriteFile(t, path, printed)
+		if err := os.WriteFile(path, printed, 0o600); err != nil {
+			t.Fatal(err)
+		}
 		again, _, err := Load(Sources{File: path})
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, printed)
@@ -370,7 +379,10 @@ func TestDocs(t *testing.T) {
 		}
 		fmt.Fprintf(&table, "| `%s` | `--%s` | `%s` | %s | %s |\n", f.Key, f.Flag, EnvName(f.Key), value, f.Doc)
 	}
-	doc := testio.ReadFile(t, path)
+	doc, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
 	before, rest, ok := strings.Cut(string(doc), begin)
 	old, after, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
@@ -382,7 +394,9 @@ func TestDocs(t *testing.T) {
 	if !*update {
 		t.Fatalf("%s: the table of keys is old (run with -update to rewrite)", path)
 	}
-	testio.WriteFile(t, path, before+begin+table.String()+end+after)
+	if err := os.WriteFile(path, []byte(before+begin+table.String()+end+after), 0o600); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestNearest(t *testing.T) {
@@ -401,7 +415,10 @@ func TestNearest(t *testing.T) {
 }
 
 func FuzzFile(f *testing.F) {
-	seed := testio.ReadFile(f, "testdata/full.yaml")
+	seed, err := os.ReadFile("testdata/full.yaml")
+	if err != nil {
+		f.Fatal(err)
+	}
 	f.Add(seed)
 	f.Add([]byte("{\"node\":\t1}"))
 	f.Add([]byte("listen: &a\n  http: *a\n"))

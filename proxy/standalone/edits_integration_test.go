@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"supercluster/region/record"
+	"supercluster/test/testutil/testio"
 )
 
 func TestEdits_EqualANewStart(t *testing.T) {
@@ -39,10 +40,10 @@ func TestEdits_EqualANewStart(t *testing.T) {
 	for seed := range uint64(10) {
 		rng, dir, text := rand.New(rand.NewPCG(seed, 0)), t.TempDir(), routes(15)
 		save := func(text string) {
-			write(t, filepath.Join(dir, "a.yaml"), strings.ReplaceAll(text, "\n", []string{"\n", "\r\n"}[seed%2]))
+			testio.WriteFile(t, filepath.Join(dir, "a.yaml"), strings.ReplaceAll(text, "\n", []string{"\n", "\r\n"}[seed%2]))
 		}
 		save(text)
-		write(t, filepath.Join(dir, "b.yaml"), "{kind: route, name: r3, hosts: ['*'], service: web}")
+		testio.WriteFile(t, filepath.Join(dir, "b.yaml"), "{kind: route, name: r3, hosts: ['*'], service: web}")
 		r, err := open(dir)
 		if err != nil {
 			t.Fatal(err)

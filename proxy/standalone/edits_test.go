@@ -26,10 +26,6 @@ func routes(count int) (text string) {
 	return strings.Join(all, "---\n")
 }
 
-func write(t testing.TB, path, text string) {
-	testio.WriteFile(t, path, text)
-}
-
 func open(path string) (*Region, error) {
 	r, _, err := New(Config{
 		ReadFile: os.ReadFile, Remark: docfile.Discard,
@@ -53,13 +49,16 @@ func (r *Region) reload() error {
 // editor returns a function that changes one route of a table, and one that reloads it.
 func editor(t testing.TB, size int) (edit, reload func()) {
 	path, text := filepath.Join(t.TempDir(), "lb.yaml"), routes(size)
-	write(t, path, text)
+	testio.WriteFile(t, path, text)
 	r, err := open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	version := 0
-	edit = func() { version++; write(t, path, strings.Replace(text, "[h5.", fmt.Sprintf("[v%d.", version), 1)) }
+	edit = func() {
+		version++
+		testio.WriteFile(t, path, strings.Replace(text, "[h5.", fmt.Sprintf("[v%d.", version), 1))
+	}
 	return edit, func() {
 		if err := r.reload(); err != nil {
 			t.Fatal(err)
@@ -98,12 +97,12 @@ func TestEdits_RejectALostPolicy(t *testing.T) {
 ---
 {kind: route, name: b, hosts: [a.example], service: web, priority: 5}`
 	path := filepath.Join(t.TempDir(), "lb.yaml")
-	write(t, path, text)
+	testio.WriteFile(t, path, text)
 	r, err := open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	write(t, path, strings.Replace(text, "10", "1", 1))
+	testio.WriteFile(t, path, strings.Replace(text, "10", "1", 1))
 	if err := r.reload(); !strings.Contains(fmt.Sprint(err), `no longer applies to route "b"`) {
 		t.Errorf("error %v, warnings %q", err, r.current.Warnings)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"supercluster/api/document/docfile"
 	"supercluster/registry"
+	"supercluster/test/testutil/testio"
 )
 
 func documents(all ...string) string { return strings.Join(all, "\n---\n") }
@@ -198,7 +199,7 @@ func TestSaved_InvalidFiles(t *testing.T) {
 	_, _, err = New(stranger.Config)
 	s.expect("other files", err, "a.yaml")
 
-	write(t, path, "damaged")
+	testio.WriteFile(t, path, "damaged")
 	if warnings := s.start().current.Warnings; !strings.Contains(fmt.Sprint(warnings), "damaged") {
 		t.Errorf("warnings %q", warnings)
 	}

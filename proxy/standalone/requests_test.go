@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testio"
 )
 
 func route(name, fields string) string { return "{kind: route, name: " + name + ", " + fields + "}" }
@@ -179,7 +180,7 @@ func TestSaved_OtherPaths(t *testing.T) {
 		identify(c.first)
 		s.start()
 		s.Paths = append(s.Paths, filepath.Join(t.TempDir(), "b.yaml"))
-		write(t, s.Paths[1], documents(route("b", "hosts: [b.example], service: web"), guard("kind: route, name: b")))
+		testio.WriteFile(t, s.Paths[1], documents(route("b", "hosts: [b.example], service: web"), guard("kind: route, name: b")))
 		identify(c.second)
 		_, _, err := New(s.Config)
 		s.expect(fmt.Sprint(c), err, c.want)

@@ -16,12 +16,13 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testio"
 )
 
 // servedDuring returns the description and the routes of each state through which a reload leads the proxy.
 func servedDuring(t *testing.T, before, after string, describe func(*registry.View, *pb.Gateway) []string) string {
 	path, in := filepath.Join(t.TempDir(), "lb.yaml"), registry.NamespaceOf("", "")
-	write(t, path, before)
+	testio.WriteFile(t, path, before)
 	r, _, err := New(Config{
 		ReadFile: os.ReadFile, Remark: docfile.Discard,
 		Paths: []string{path}, Proxy: Proxy{Namespace: in, Gateway: "edge"}, Log: slog.New(slog.DiscardHandler),
@@ -30,7 +31,7 @@ func servedDuring(t *testing.T, before, after string, describe func(*registry.Vi
 		t.Fatal(err)
 	}
 	r.store.replace(r.current, nil)
-	write(t, path, after)
+	testio.WriteFile(t, path, after)
 	if r.current, err = r.load(examine(r.cfg.Paths)); err != nil {
 		t.Fatal(err)
 	}

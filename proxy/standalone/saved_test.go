@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testio"
 )
 
 var renamed = strings.Replace(admin, "admin", "renamed", 1)
@@ -21,7 +22,7 @@ func TestSaved_WrittenAgain(t *testing.T) {
 		t.Error("an identical copy was replaced, which fails on a full disk")
 	}
 	s.expect("removal", os.RemoveAll(s.DataDir), "")
-	write(t, s.DataDir, "not a directory")
+	testio.WriteFile(t, s.DataDir, "not a directory")
 	r.keepSaved()
 	if got := fmt.Sprint(r.LastReload().Problems); !strings.Contains(got, "cannot save") {
 		t.Errorf("problems %s", got)

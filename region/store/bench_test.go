@@ -3,13 +3,13 @@ package store
 import (
 	"fmt"
 	"math/rand/v2"
-	"syscall"
 	"testing"
 	"time"
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"supercluster/region/record"
+	"supercluster/test/testutil/cputime"
 )
 
 // benchStore is on a real disk, with n records.
@@ -60,7 +60,7 @@ func benchmarkUpdate(b *testing.B, entriesPerUpdate, putsPerEntry, records int) 
 	r := benchStore(b, records)
 	cmds := encoded(b, 256, putsPerEntry, records)
 	batch := make([]sm.Entry, entriesPerUpdate)
-	cpu := cpuTime(b)
+	cpu := cputime.Used()
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := range b.N {
@@ -74,16 +74,7 @@ func benchmarkUpdate(b *testing.B, entriesPerUpdate, putsPerEntry, records int) 
 	}
 	puts := float64(b.N * entriesPerUpdate * putsPerEntry)
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/puts, "ns/put")
-	b.ReportMetric(float64(cpuTime(b)-cpu)/puts, "cpu-ns/put")
-}
-
-// cpuTime is what the process has used so far, Pebble's flushes and compactions in the background included.
-func cpuTime(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	b.ReportMetric(float64(cputime.Used()-cpu)/puts, "cpu-ns/put")
 }
 
 // BenchmarkUpdatePut applies entries of some puts of 128 bytes to 10,000 known records.
@@ -185,12 +176,12 @@ func BenchmarkUpdateRequests(b *testing.B) {
 	b.ReportAllocs()
 	for i := range entries {
 		if i == len(entries)-b.N {
-			cpu = cpuTime(b)
+			cpu = cputime.Used()
 			b.ResetTimer()
 		}
 		if _, err := r.Update(entries[i : i+1]); err != nil {
 			b.Fatal(err)
 		}
 	}
-	b.ReportMetric(float64(cpuTime(b)-cpu)/float64(b.N*puts), "cpu-ns/put")
+	b.ReportMetric(float64(cputime.Used()-cpu)/float64(b.N*puts), "cpu-ns/put")
 }

@@ -7,6 +7,7 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"supercluster/region/record"
+	"supercluster/test/testutil/cputime"
 )
 
 // BenchmarkUpdateImport takes over transactions of 128 new keys of another region, each in an entry, on a real disk: what a region
@@ -23,7 +24,7 @@ func BenchmarkUpdateImport(b *testing.B) {
 		r.level2(op)
 	}
 	source := &benchSource{home: home}
-	cpu := cpuTime(b)
+	cpu := cputime.Used()
 	b.ReportAllocs()
 	b.ResetTimer()
 	for range b.N {
@@ -33,7 +34,7 @@ func BenchmarkUpdateImport(b *testing.B) {
 		r.level2(op)
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*each), "ns/key")
-	b.ReportMetric(float64(cpuTime(b)-cpu)/float64(b.N*each), "cpu-ns/key")
+	b.ReportMetric(float64(cputime.Used()-cpu)/float64(b.N*each), "cpu-ns/key")
 }
 
 // level2 applies an operation of the second feature level.

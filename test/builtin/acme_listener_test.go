@@ -103,9 +103,7 @@ func TestListenerACME_ManyHostsFromFiles(t *testing.T) {
 	p := r.gateway(flags)
 	r.Prints(p, 0, "no certificate for *.shop.example: a wildcard requires DNS-01")
 	r.servesAll(n)
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
-	_, peak, _ := strings.Cut(string(status), "VmHWM:")
-	t.Logf("peak memory: %.12s", peak)
+	t.Logf("peak memory: %d MiB", p.PeakMemory()>>20)
 	first := r.serves("", n)
 
 	use := r.keepAlive("shop.example")

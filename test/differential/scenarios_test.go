@@ -143,9 +143,7 @@ func TestConsulServers_EnvoyAndFederation(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("hello")) }))
 	defer backend.Close()
 	offset, err := procs.FreeDevOffset(3) // the gateway uses a port of the third region
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	at := func(port int) string { return fmt.Sprint("127.0.0.1:", port+offset) }
 	dev, err := s.Start("dev", s.binary, "dev", "--regions", "2", "--data-dir", filepath.Join(s.Dir, "data"), "--port-offset", fmt.Sprint(offset))
 	must(t, err)

@@ -128,7 +128,7 @@ func (d *drill) restore(from ...string) (c restoreCost) {
 	began := time.Now()
 	p := d.startRestore(from...)
 	for ; !p.Exited(); time.Sleep(10 * time.Millisecond) {
-		c.peakMiB = max(c.peakMiB, peakMiB(p))
+		c.peakMiB = max(c.peakMiB, p.PeakMemory()>>20)
 	}
 	ended := p.Cmd.ProcessState
 	if !ended.Success() {
@@ -137,7 +137,7 @@ func (d *drill) restore(from ...string) (c restoreCost) {
 	d.check(d.region.RestartAs(0, "supercluster", "SUPERCLUSTER_BACKUP_PAUSED=true"))
 	server := d.region.Servers[0]
 	d.await(".", "config", "get", "app/00000000")
-	c.wall, c.cpu, c.peakMiB = time.Since(began), ended.UserTime()+ended.SystemTime()+server.CPU(), max(c.peakMiB, peakMiB(server))
+	c.wall, c.cpu, c.peakMiB = time.Since(began), ended.UserTime()+ended.SystemTime()+server.CPU(), max(c.peakMiB, server.PeakMemory()>>20)
 	_, restored, _ := strings.Cut(p.Output(), " at revision ")
 	_, err := fmt.Sscan(restored, &c.revision)
 	d.check(err)
@@ -148,14 +148,6 @@ func (d *drill) revision() int {
 	n, err := strconv.Atoi(strings.Split(d.await(`"revision": *"\d+"`, "status", "-o", "json"), `"`)[3])
 	d.check(err)
 	return n
-}
-
-// peakMiB is the most resident memory that a running process has had.
-func peakMiB(p *procs.Process) (kiB int64) {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
-	_, rest, _ := strings.Cut(string(status), "VmHWM:")
-	_, _ = fmt.Sscan(rest, &kiB)
-	return kiB >> 10
 }
 
 // measureRestores kills a server under 200 writes a second. Of scheduled backups, a tenth of the records is in the changes.
@@ -178,7 +170,7 @@ func measureRestores(t *testing.T, records int) map[string]restoreCost {
 		acknowledged = append(acknowledged, time.Now())
 	}
 	killed := time.Now()
-	t.Logf("%d records: the server that made the backups had up to %d MiB", records, peakMiB(d.region.Servers[0]))
+	t.Logf("%d records: the server that made the backups had up to %d MiB", records, d.region.Servers[0].PeakMemory()>>20)
 	costs := map[string]restoreCost{}
 	for way, from := range map[string][]string{"file": {file}, "folder": {folder}, "bucket": {bucket, "--age-key", key}} {
 		d.lose()

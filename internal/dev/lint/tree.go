@@ -7,9 +7,10 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 )
 
@@ -98,12 +99,7 @@ func (t *tree) packages() []string {
 			seen[f.pkg] = true
 		}
 	}
-	all := make([]string, 0, len(seen))
-	for p := range seen {
-		all = append(all, p)
-	}
-	sort.Strings(all)
-	return all
+	return slices.Sorted(maps.Keys(seen))
 }
 
 // floorRow is one line of floors.txt.

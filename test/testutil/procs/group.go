@@ -185,6 +185,25 @@ func (p *Process) Memory() (resident, files int64) {
 	return resident * int64(os.Getpagesize()), files * int64(os.Getpagesize())
 }
 
+// PeakMemory returns the most resident bytes that the running process has had, or 0 if the system does not report it.
+func (p *Process) PeakMemory() (bytes int64) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	_, _ = fmt.Sscan(rest, &bytes)
+	return bytes << 10
+}
+
+// Output runs a command and returns its standard output without surrounding space. The error includes all that it printed.
+func Output(cmd *exec.Cmd) (string, error) {
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s%s", cmd, err, out, stderr.String())
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
 // Close ends every process and removes the folder.
 func (g *Group) Close() {
 	for i := len(g.procs) - 1; i >= 0; i-- {

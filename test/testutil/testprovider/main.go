@@ -9,6 +9,7 @@ import (
 	"context"
 	"encoding/pem"
 	"fmt"
+	"log"
 	"log/slog"
 	"net/http/httptest"
 	"os"
@@ -17,8 +18,6 @@ import (
 
 	"github.com/zitadel/oidc/v3/example/server/exampleop"
 	"github.com/zitadel/oidc/v3/example/server/storage"
-
-	"supercluster/test/testutil/testio"
 )
 
 func main() {
@@ -29,7 +28,9 @@ func main() {
 	s.Config.Handler = exampleop.SetupServer(issuer, store, slog.New(slog.DiscardHandler), false)
 	s.StartTLS()
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
-	testio.WriteFile(log, "provider.pem", certificate)
+	if err := os.WriteFile("provider.pem", certificate, 0o600); err != nil {
+		log.Fatal(err)
+	}
 	fmt.Println(issuer)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -66,11 +66,19 @@ func Poll(ctx context.Context, timeout, interval time.Duration, check func() err
 		if err == nil || time.Since(began) > timeout {
 			return last
 		}
-		select {
-		case <-ctx.Done():
+		if Sleep(ctx, interval) != nil {
 			return last
-		case <-time.After(interval):
 		}
+	}
+}
+
+// Sleep pauses for d. If ctx ends first, it returns the cause.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
 	}
 }
 
