@@ -17,7 +17,7 @@ import (
 	apistatus "supercluster/api/status"
 	"supercluster/federation/failover"
 	"supercluster/internal/base/fault"
-	"supercluster/test/testutil/testio"
+	"supercluster/test/testutil/testgrpc"
 )
 
 // delayedServer answers every call after a delay, with a verdict.
@@ -35,11 +35,8 @@ func delayedServer(t *testing.T, verdict string, delay time.Duration) string {
 // serverWith starts a server that passes every call to handler, and returns its address.
 func serverWith(t *testing.T, handler grpc.StreamHandler) string {
 	t.Helper()
-	l := testio.Listen(t)
 	s := grpc.NewServer(grpc.UnknownServiceHandler(handler))
-	go func() { _ = s.Serve(l) }()
-	t.Cleanup(s.Stop)
-	return l.Addr().String()
+	return testgrpc.Serve(t, s).String()
 }
 
 func clientOfServers(t *testing.T, servers ...string) *Client {

@@ -25,6 +25,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/proxy/internal/listener"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -37,15 +38,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func freeAddress() string {
-	return fmt.Sprint("127.0.0.1:", must(procs.FreePorts(1))[0])
+	return fmt.Sprint("127.0.0.1:", must.Value(procs.FreePorts(1))[0])
 }
 
 // redirects is an xDS server with listeners that redirect every request. Without any, it never responds.
@@ -58,8 +52,8 @@ func (s *redirects) DeltaAggregatedResources(stream discoveryv3.AggregatedDiscov
 	res := &discoveryv3.DeltaDiscoveryResponse{TypeUrl: resources.Listener.URL()}
 	for _, a := range s.addresses {
 		l := &pb.BuiltinListener{Settings: &pb.GatewayListener{Address: "127.0.0.1", Port: uint32(netip.MustParseAddrPort(a).Port()), RedirectHttps: true}}
-		m := &listenerv3.Listener{Name: a, ApiListener: &listenerv3.ApiListener{ApiListener: must(anypb.New(l))}}
-		res.Resources = append(res.Resources, &discoveryv3.Resource{Name: a, Resource: must(anypb.New(m))})
+		m := &listenerv3.Listener{Name: a, ApiListener: &listenerv3.ApiListener{ApiListener: must.Value(anypb.New(l))}}
+		res.Resources = append(res.Resources, &discoveryv3.Resource{Name: a, Resource: must.Value(anypb.New(m))})
 	}
 	if len(s.addresses) > 0 {
 		_ = stream.Send(&discoveryv3.DeltaDiscoveryResponse{TypeUrl: resources.Cluster.URL()})
@@ -76,7 +70,7 @@ type process struct {
 }
 
 func start(t *testing.T, c Config, addresses ...string) *process {
-	server, l := grpc.NewServer(), must(net.Listen("tcp", "127.0.0.1:0"))
+	server, l := grpc.NewServer(), must.Value(net.Listen("tcp", "127.0.0.1:0"))
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(server, &redirects{addresses: addresses})
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(server.Stop)
@@ -105,7 +99,7 @@ func (p *process) wantEnd(t *testing.T, want error) {
 // status returns 0 if the request fails. Each call has its own connection.
 func status(url string) int {
 	transport := &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: patience}
-	res, err := transport.RoundTrip(must(http.NewRequest(http.MethodGet, "http://"+url, nil)))
+	res, err := transport.RoundTrip(must.Value(http.NewRequest(http.MethodGet, "http://"+url, nil)))
 	if err != nil {
 		return 0
 	}
@@ -133,7 +127,7 @@ func TestRun_TakeoverLosesNoRequest(t *testing.T) {
 			}
 		})
 	}
-	busy := must(net.Listen("tcp", "127.0.0.1:0"))
+	busy := must.Value(net.Listen("tcp", "127.0.0.1:0"))
 	defer busy.Close()
 	start(t, c, at, busy.Addr().String()).wantEnd(t, syscall.EADDRINUSE)
 	for range 10 {
@@ -151,14 +145,14 @@ func TestTakeover_RequiresCertificates(t *testing.T) {
 	wait.For(t, patience, "readiness", start(t, Config{}, at).ready.Load)
 	next := newListeners(false, listener.Config{ID: "edge"})
 	defer next.Sockets().Close()
-	defer must(next.Sockets().Listen(at)).Close()
+	defer must.Value(next.Sockets().Listen(at)).Close()
 	if err := next.check([]string{"web"}, false); err == nil || !strings.Contains(err.Error(), "web has no usable certificate") {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestRun_PortInUse(t *testing.T) {
-	busy := must(net.Listen("tcp", "127.0.0.1:0"))
+	busy := must.Value(net.Listen("tcp", "127.0.0.1:0"))
 	defer busy.Close()
 	var c Config
 	c.Bootstrap.Listen = busy.Addr().String()
@@ -209,7 +203,7 @@ func TestAdmin_NotReadyWithoutListeners(t *testing.T) {
 }
 
 func busyAddress(t *testing.T) string {
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.Value(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { _ = l.Close() })
 	return l.Addr().String()
 }

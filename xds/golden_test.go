@@ -16,7 +16,6 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"supercluster/test/testutil/testgrpc"
-	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -92,13 +91,9 @@ func TestGRPC_AcceptsTheGoldenFiles(t *testing.T) {
 // ask makes a client fetch all resources and waits for its answers.
 func (s *oneOfEach) ask(t *testing.T) {
 	t.Helper()
-	l := testio.Listen(t)
 	g := grpc.NewServer()
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(g, s)
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = g.Serve(l) })
-	t.Cleanup(func() { g.Stop(); serving.Wait() })
-	bootstrap, err := resources.GRPCBootstrap(resources.GRPCBootstrapOptions{ID: "golden", Servers: []string{l.Addr().String()}, Region: "dc1"})
+	bootstrap, err := resources.GRPCBootstrap(resources.GRPCBootstrapOptions{ID: "golden", Servers: []string{testgrpc.Serve(t, g).String()}, Region: "dc1"})
 	if err != nil {
 		t.Fatal(err)
 	}

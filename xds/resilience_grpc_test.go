@@ -2,7 +2,6 @@ package xds
 
 import (
 	"context"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,7 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/test/testutil/testio"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -37,13 +36,9 @@ func (a answering) Check(ctx context.Context, _ *healthpb.HealthCheckRequest) (*
 // serveCalls starts a gRPC server and returns its port.
 func serveCalls(t *testing.T, answer func(context.Context) error) int {
 	t.Helper()
-	l := testio.Listen(t)
 	g := grpc.NewServer()
 	healthpb.RegisterHealthServer(g, answering{answer: answer})
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = g.Serve(l) })
-	t.Cleanup(func() { g.Stop(); serving.Wait() })
-	return l.Addr().(*net.TCPAddr).Port
+	return testgrpc.Serve(t, g).Port
 }
 
 // The Go client honours what it is sent of a policy, and rejects nothing.

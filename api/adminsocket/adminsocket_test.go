@@ -25,6 +25,7 @@ import (
 	"supercluster/registry/access"
 	"supercluster/registry/live"
 	"supercluster/registry/rbac"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testnode"
 )
 
@@ -39,10 +40,10 @@ type node struct {
 // socket of a server that crashed.
 func startNode(t *testing.T) *node {
 	n := &node{dir: filepath.Join(t.TempDir(), strings.Repeat("long", 30))}
-	must(t, os.Mkdir(n.dir, 0o700))
+	must.NoError(t, os.Mkdir(n.dir, 0o700))
 	stale, err := listen(n.dir)
-	must(t, err)
-	must(t, stale.Close())
+	must.NoError(t, err)
+	must.NoError(t, stale.Close())
 	if _, err := n.call(t, false); !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "no server is listening") {
 		t.Errorf("with a stale socket: %v", err)
 	}
@@ -50,7 +51,7 @@ func startNode(t *testing.T) *node {
 	n.views = started.Views
 	log := slog.New(slog.DiscardHandler)
 	c, err := core.New(core.Config{Region: started.Region, Views: n.views, Log: log, Meter: noop.Meter{}, Limits: core.Limits{ReadTimeout: time.Minute}})
-	must(t, err)
+	must.NoError(t, err)
 	n.server = New(Config{DataDir: n.dir, Region: "dc1", Grants: c.Grants, Log: log})
 	ready, done := make(chan struct{}), make(chan error, 1)
 	go func() { done <- n.server.Run(t.Context(), func() { close(ready) }) }()
@@ -60,19 +61,12 @@ func startNode(t *testing.T) *node {
 		t.Fatalf("the node ended: %v", err)
 	}
 	t.Cleanup(func() {
-		must(t, <-done)
+		must.NoError(t, <-done)
 		if _, err := os.Lstat(filepath.Join(n.dir, Name)); err == nil {
 			t.Error("the socket outlives its server")
 		}
 	})
 	return n
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (n *node) call(t *testing.T, reset bool) (*Response, error) {
@@ -109,7 +103,7 @@ func (n *node) addTokens(t *testing.T, role string, names ...string) {
 		txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: rbac.Key(record.KindBinding, rbac.RegionID, "admin"), Value: value})
 		return err
 	})
-	must(t, err)
+	must.NoError(t, err)
 }
 
 func TestInitAndReset(t *testing.T) {
@@ -126,7 +120,7 @@ func TestInitAndReset(t *testing.T) {
 	}
 
 	second, err := n.call(t, true)
-	must(t, err)
+	must.NoError(t, err)
 	if second.Token.Name != "admin" || len(second.Revoked) != 1 || second.Revoked[0] != first.Token || n.administers(t, first.Secret) || !n.administers(t, second.Secret) {
 		t.Fatalf("reset created %+v and revoked %+v", second.Token, second.Revoked)
 	}
@@ -138,7 +132,7 @@ func TestInitAndReset(t *testing.T) {
 	}
 	n.addTokens(t, access.AdminRole, names...)
 	third, err := n.call(t, true)
-	must(t, err)
+	must.NoError(t, err)
 	left := n.policy(t).Administrators(10)
 	if third.Token.Name != "admin-2" || len(third.Revoked) != len(names) || len(left) != 1 || !n.administers(t, third.Secret) || n.policy(t).Lookup(second.Secret) == nil {
 		t.Fatalf("reset created %+v, revoked %d tokens and left %d administrators", third.Token, len(third.Revoked), len(left))

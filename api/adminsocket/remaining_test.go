@@ -5,13 +5,15 @@ package adminsocket
 import (
 	"slices"
 	"testing"
+
+	"supercluster/test/testutil/must"
 )
 
 func TestReset_ListsWhatRemains(t *testing.T) {
 	n := startNode(t)
 	n.addTokens(t, "operator", "spare")
 	resp, err := n.call(t, true)
-	must(t, err)
+	must.NoError(t, err)
 	found := map[string]Remaining{}
 	for _, r := range resp.Remaining {
 		found[r.Kind+" "+r.Name] = r

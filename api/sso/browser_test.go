@@ -15,6 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testoidc"
 )
 
@@ -43,7 +44,7 @@ func (r *region) addBrowserIssuer(t *testing.T, verifier string) (redeemed *atom
 	})
 	s.StartTLS()
 	t.Cleanup(s.Close)
-	must(r.PutIssuer(asOperator(), &pb.PutIssuerRequest{Issuer: &pb.Issuer{
+	must.Value(r.PutIssuer(asOperator(), &pb.PutIssuerRequest{Issuer: &pb.Issuer{
 		Name: "web", Url: id.URL, Audiences: []string{testoidc.Audience}, ClientId: testoidc.Audience, Scopes: []string{"email"}, Keys: id.JWKS(),
 		Ca: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})),
 	}}))
@@ -53,7 +54,7 @@ func (r *region) addBrowserIssuer(t *testing.T, verifier string) (redeemed *atom
 func TestBrowserLogin(t *testing.T) {
 	r, verifier := newRegion(t, "machines"), oauth2.GenerateVerifier()
 	redeemed := r.addBrowserIssuer(t, verifier)
-	started := must(r.StartBrowserLogin(t.Context(), &pb.StartBrowserLoginRequest{
+	started := must.Value(r.StartBrowserLogin(t.Context(), &pb.StartBrowserLoginRequest{
 		Issuer: "web", RedirectUrl: testCallback, State: "a&b", Nonce: testNonce, CodeChallenge: "challenge",
 	}))
 	want := url.Values{

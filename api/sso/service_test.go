@@ -21,6 +21,7 @@ import (
 	"supercluster/registry/rbac"
 	"supercluster/test/testutil/bubble"
 	"supercluster/test/testutil/memregion"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testoidc"
 )
 
@@ -33,10 +34,10 @@ type region struct {
 
 func newRegion(t *testing.T, issuers ...string) *region {
 	r := &region{Region: memregion.New(t), id: testoidc.New(issuerURL)}
-	c := must(core.New(core.Config{
+	c := must.Value(core.New(core.Config{
 		Region: r, Views: r, Limits: core.Limits{ReadTimeout: time.Minute}, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{},
 	}))
-	r.LoginServiceServer = NewService(c, must(NewVerifier(Config{Policy: func() *rbac.Policy { return r.View().Policy() }})))
+	r.LoginServiceServer = NewService(c, must.Value(NewVerifier(Config{Policy: func() *rbac.Policy { return r.View().Policy() }})))
 	for _, name := range issuers {
 		if err := r.put(name); err != nil {
 			t.Fatal(err)
@@ -81,7 +82,7 @@ func TestLogin_ReplayIsBounded(t *testing.T) {
 		req := &pb.LoginRequest{Jwt: r.id.Sign(nil)}
 		for range rbac.MaxLoginsPerIdentity + 20 {
 			time.Sleep(time.Second)
-			if got := must(r.Login(t.Context(), req)); time.Until(got.GetExpires().AsTime()) != machineTokenTTL {
+			if got := must.Value(r.Login(t.Context(), req)); time.Until(got.GetExpires().AsTime()) != machineTokenTTL {
 				t.Fatalf("the token expires at %v", got.GetExpires().AsTime())
 			}
 		}
@@ -113,7 +114,7 @@ func TestLogin_RateLimits(t *testing.T) {
 func TestDeleteIssuer_EndsMoreLoginsThanFitIntoATransaction(t *testing.T) {
 	r, txn := newRegion(t, "corp", "corp2"), rbac.NewTxn()
 	for n := range record.MaxOps + 10 {
-		id := must(identityOf(&pb.Issuer{Name: "corp", UserClaim: "sub"}, claims{"sub": fmt.Sprint(n)}))
+		id := must.Value(identityOf(&pb.Issuer{Name: "corp", UserClaim: "sub"}, claims{"sub": fmt.Sprint(n)}))
 		if err := r.View().Policy().AddToken(txn, core.NewToken(), &pb.StoredToken{Login: id}); err != nil {
 			t.Fatal(err)
 		}
@@ -131,7 +132,7 @@ func TestDeleteIssuer_EndsMoreLoginsThanFitIntoATransaction(t *testing.T) {
 
 func TestDeleteIssuer_RacesWithLogin(t *testing.T) {
 	r := newRegion(t, "first", "second")
-	remove := func(name string) { must(r.DeleteIssuer(asOperator(), &pb.DeleteIssuerRequest{Name: name})) }
+	remove := func(name string) { must.Value(r.DeleteIssuer(asOperator(), &pb.DeleteIssuerRequest{Name: name})) }
 	r.before(func() {
 		if err := r.login(t.Context(), "first", "ann"); err != nil {
 			t.Error(err)

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testca"
 	"supercluster/test/testutil/testoidc"
 )
@@ -63,7 +64,7 @@ func TestNormalize_Rejects(t *testing.T) {
 
 func TestNormalize_Defaults(t *testing.T) {
 	for fields, want := range map[string]time.Duration{``: time.Hour, `client_id: "app"`: 12 * time.Hour, `type: ISSUER_TYPE_KUBERNETES`: time.Hour} {
-		i := must(normalize(issuerWith(t, fields)))
+		i := must.Value(normalize(issuerWith(t, fields)))
 		if again, err := normalize(i); err != nil || !proto.Equal(i, again) || i.GetTokenTtl().AsDuration() != want {
 			t.Errorf("%s: got %v, and then %v, %v", fields, i, again, err)
 		}

@@ -25,6 +25,7 @@ import (
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testoidc"
 )
 
@@ -46,16 +47,9 @@ type fixture struct {
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t}
 	f.current.Store(rbac.Empty("dc1"))
-	f.Verifier = must(NewVerifier(Config{Policy: f.current.Load, Transport: f}))
+	f.Verifier = must.Value(NewVerifier(Config{Policy: f.current.Load, Transport: f}))
 	t.Cleanup(f.providers.Close)
 	return f
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -75,14 +69,14 @@ func (f *fixture) store(key record.Key, m proto.Message) {
 	if f.revision++; m == nil {
 		policy.Remove(key)
 	} else {
-		policy.Put(&record.Record{Key: key, Value: must(proto.Marshal(m)), ModifyRevision: f.revision})
+		policy.Put(&record.Record{Key: key, Value: must.Value(proto.Marshal(m)), ModifyRevision: f.revision})
 	}
 	f.current.Store(policy)
 }
 
 func (f *fixture) trust(i *pb.Issuer) {
 	i.Url, i.Audiences = issuerURL, []string{testoidc.Audience}
-	f.store(rbac.SettingKey(settingPrefix+i.GetName()), must(normalize(i)))
+	f.store(rbac.SettingKey(settingPrefix+i.GetName()), must.Value(normalize(i)))
 }
 
 // expect requires that the name and groups of the caller equal want, or that the error contains it.
@@ -110,14 +104,14 @@ func TestAuthenticate_BadJWTs(t *testing.T) {
 	f.serving.Store(other) // what a URL in a JWT would lead to
 	f.trust(&pb.Issuer{Name: "corp", Keys: id.JWKS()})
 	encode, parts := base64.RawURLEncoding.EncodeToString, strings.Split(id.Sign(nil), ".")
-	payload := must(base64.RawURLEncoding.DecodeString(parts[1]))
-	hmac := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(id.JWKS())}, nil))
+	payload := must.Value(base64.RawURLEncoding.DecodeString(parts[1]))
+	hmac := must.Value(jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(id.JWKS())}, nil))
 	at := func(d time.Duration) int64 { return time.Now().Add(d).Unix() }
 
 	f.expect("a valid JWT", id.Sign(nil), allowed, "oidc:corp/ann")
 	for _, tt := range []struct{ what, jwt, want string }{
 		{"alg none", encode([]byte(`{"alg":"none"}`)) + "." + parts[1] + ".", "public-key algorithm"},
-		{"HMAC with the public key", must(must(hmac.Sign(payload)).CompactSerialize()), "public-key algorithm"},
+		{"HMAC with the public key", must.Value(must.Value(hmac.Sign(payload)).CompactSerialize()), "public-key algorithm"},
 		{"not a JWT", "a.b.c", "not a JWT"},
 		{"an unknown key", other.Sign(nil), "not signed by any"},
 		{"a key in the JWT", other.SignPayload(payload, map[jose.HeaderKey]any{"jwk": other.PublicKey(), "jku": issuerURL + "/keys"}), "not signed by any"},
@@ -218,7 +212,7 @@ func TestAuthenticate_ErrorsNameTheIssuerOfTheAudience(t *testing.T) {
 	trust := func(keys string) {
 		for name, audience := range map[string]string{"ci": "ci", "corporate": "supercluster"} {
 			i := &pb.Issuer{Name: name, Url: issuerURL, Audiences: []string{audience}, UserClaim: "email", Keys: keys}
-			f.store(rbac.SettingKey(settingPrefix+name), must(normalize(i)))
+			f.store(rbac.SettingKey(settingPrefix+name), must.Value(normalize(i)))
 		}
 	}
 	trust("")
@@ -236,7 +230,7 @@ func TestAuthenticate_CachedJWTFollowsChanges(t *testing.T) {
 		f, id := newFixture(t), testoidc.New(issuerURL)
 		f.trust(&pb.Issuer{Name: "corp", Keys: id.JWKS()})
 		jwt, short := id.Sign(testoidc.Claims{"groups": "dev"}), id.Sign(testoidc.Claims{"exp": time.Now().Unix() + 10})
-		principal := func() *access.Principal { return new(must(f.Authenticate(t.Context(), jwt))) }
+		principal := func() *access.Principal { return new(must.Value(f.Authenticate(t.Context(), jwt))) }
 		if first, second := principal(), principal(); first.Identity != second.Identity || first.Rights != second.Rights {
 			t.Error("the JWT was not cached")
 		}
@@ -250,7 +244,7 @@ func TestAuthenticate_CachedJWTFollowsChanges(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		f.expect("at the expiry", short, denied, "has expired")
 
-		future := must(normalize(&pb.Issuer{Name: "corp", Url: issuerURL, Audiences: []string{testoidc.Audience}, Keys: id.JWKS()}))
+		future := must.Value(normalize(&pb.Issuer{Name: "corp", Url: issuerURL, Audiences: []string{testoidc.Audience}, Keys: id.JWKS()}))
 		future.ProtoReflect().SetUnknown([]byte{0xf8, 0x07, 1})
 		for _, m := range []proto.Message{nil, future} {
 			f.store(rbac.SettingKey(settingPrefix+"corp"), m)
@@ -318,12 +312,12 @@ func BenchmarkAuthenticate(b *testing.B) {
 	jwt := id.Sign(nil)
 	b.Run("verified", func(b *testing.B) {
 		for b.Loop() {
-			must(f.verify(b.Context(), f.issuers(f.policy()), jwt, ""))
+			must.Value(f.verify(b.Context(), f.issuers(f.policy()), jwt, ""))
 		}
 	})
 	b.Run("cached", func(b *testing.B) {
 		for b.Loop() {
-			must(f.Authenticate(b.Context(), jwt))
+			must.Value(f.Authenticate(b.Context(), jwt))
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"supercluster/client"
 	"supercluster/client/openfeature"
 	"supercluster/test/testutil/fakeserver"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/wait"
 )
 
@@ -23,16 +24,9 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/open-feature/go-sdk/openfeature.(*eventExecutor).startEventListener.func1.1"))
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func connect(t *testing.T, server *fakeserver.Server) *client.Client {
 	c, err := client.New(client.Config{Servers: []string{server.Address}, Timeout: time.Minute})
-	check(t, err)
+	must.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -74,17 +68,17 @@ func TestVectors(t *testing.T) {
 		}
 	}
 	data, err := os.ReadFile("../flags/testdata/vectors.json")
-	check(t, errors.Join(err, json.Unmarshal(data, &vectors)))
+	must.NoError(t, errors.Join(err, json.Unmarshal(data, &vectors)))
 	if len(vectors.Cases) == 0 || len(vectors.Invalid) == 0 {
 		t.Fatal("no vectors")
 	}
 	region := fakeserver.New()
 	c := connect(t, region.Serve(t))
 	p := openfeature.NewProvider(c)
-	check(t, p.Init(of.EvaluationContext{})) // nothing reads its events, which must not stop the updates
+	must.NoError(t, p.Init(of.EvaluationContext{})) // nothing reads its events, which must not stop the updates
 	defer p.Shutdown()
 	set, err := c.Flags(t.Context())
-	check(t, err)
+	must.NoError(t, err)
 	put := func(definition json.RawMessage) {
 		revision := region.Commit("flag", fakeserver.JSON("f", string(definition)))
 		wait.For(t, time.Minute, "the flag", func() bool { return set.Status().Revision == revision })
@@ -124,7 +118,7 @@ func TestProvider_WithTheSDK(t *testing.T) {
 	putCheckout(region, "off")
 	region.Commit("flag", fakeserver.JSON("size", `{"name":"size","variants":{"s":1,"l":9},"default_variant":"s",
 		"rules":[{"name":"ann","when":[{"attribute":"targetingKey","in":["ann"]}],"variant":"l"}]}`))
-	check(t, of.SetProviderAndWait(openfeature.NewProvider(connect(t, server))))
+	must.NoError(t, of.SetProviderAndWait(openfeature.NewProvider(connect(t, server))))
 	defer of.Shutdown()
 	sdk, ann := of.NewDefaultClient(), of.NewEvaluationContext("ann", nil)
 
@@ -174,6 +168,6 @@ func TestProvider_RecoversAndRestarts(t *testing.T) {
 	if code := p.BooleanEvaluation(t.Context(), "checkout", false, nil).ResolutionDetail().ErrorCode; code != of.ProviderNotReadyCode {
 		t.Errorf("after Shutdown, the error code is %q", code)
 	}
-	check(t, of.SetProviderAndWait(p))
+	must.NoError(t, of.SetProviderAndWait(p))
 	follows("on")
 }

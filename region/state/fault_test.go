@@ -178,6 +178,12 @@ func TestReads_PassOnEveryErrorOfTheStore(t *testing.T) {
 			return state.Load(r, []record.Kind{record.KindConfig}, func(record.Record) error { return nil })
 		},
 	}
+	w.readsReportDiskErrors(t, reads)
+}
+
+// readsReportDiskErrors fails each call to the disk in turn. A read must return that error and close its iterators.
+func (w *replica) readsReportDiskErrors(t *testing.T, reads map[string]func(state.Reader) error) {
+	t.Helper()
 	for name, read := range reads {
 		for fail := 1; ; fail++ {
 			b := &brittle{KV: w.kv, t: t, fail: fail}

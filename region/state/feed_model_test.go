@@ -342,24 +342,7 @@ func TestFeedReads_PassOnEveryErrorOfTheStore(t *testing.T) {
 			return err
 		},
 	}
-	for name, read := range reads {
-		for fail := 1; ; fail++ {
-			b := &brittle{KV: w.kv, t: t, fail: fail}
-			err := read(b)
-			if b.open != 0 {
-				t.Fatalf("%s: call %d failed: %d iterators stay open", name, fail, b.open)
-			}
-			if b.calls < fail {
-				if err != nil || fail == 1 {
-					t.Errorf("%s after %d calls: %v", name, fail, err)
-				}
-				break
-			}
-			if !errors.Is(err, errDisk) {
-				t.Errorf("%s: call %d failed and it says %v", name, fail, err)
-			}
-		}
-	}
+	w.readsReportDiskErrors(t, reads)
 }
 
 // An exported record that differs from what its channel carries causes an error and is not sent.

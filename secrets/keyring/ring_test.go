@@ -15,6 +15,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/secrets/keyring"
 	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testring"
 )
 
@@ -22,18 +23,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var dataKey, binding = []byte("the data key of a secret version"), []byte("here")
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // wrap encrypts dataKey on a node, and returns a function that decrypts it on any node.
 func wrap(t *testing.T, n *testring.Node) func(*testring.Node) error {
 	t.Helper()
 	version, wrapped, err := n.Wrap(t.Context(), "acme", dataKey, binding)
-	must(t, err)
+	must.NoError(t, err)
 	return func(n *testring.Node) error {
 		got, err := n.Unwrap(t.Context(), "acme", version, wrapped, binding)
 		if err == nil && !bytes.Equal(got, dataKey) {
@@ -47,9 +41,9 @@ func TestWrap_BindsTenantAndPlace(t *testing.T) {
 	r, key := testring.NewRegion(t), testring.NewKey()
 	ring := keyring.New(keyring.Config{Region: r, Key: key})
 	version, wrapped, err := ring.Wrap(t.Context(), "acme", dataKey, binding)
-	must(t, err)
+	must.NoError(t, err)
 	_, _, err = ring.Wrap(t.Context(), "other", dataKey, binding)
-	must(t, err)
+	must.NoError(t, err)
 	_, err = ring.Unwrap(t.Context(), "other", version, wrapped, binding)
 	testring.WantError(t, err, fault.Corrupt, "damaged")
 	_, err = ring.Unwrap(t.Context(), "acme", version, wrapped, []byte("there"))
@@ -58,7 +52,7 @@ func TestWrap_BindsTenantAndPlace(t *testing.T) {
 	testring.WantError(t, err, fault.Corrupt, "version 7")
 
 	regionKey, err := ring.RegionKey(t.Context(), "replication")
-	must(t, err)
+	must.NoError(t, err)
 	for _, rec := range r.Records(record.KindAuthority) {
 		if bytes.Contains(rec.Value, regionKey) || bytes.Contains(rec.Value, key.Bytes()) {
 			t.Errorf("the record %s has a key in clear text", rec.Key.Name)
@@ -71,16 +65,16 @@ func TestBeginMaster_ResumedWarnsOfAKeptReplicationKey(t *testing.T) {
 		ring := keyring.New(keyring.Config{Region: testring.NewRegion(t), Key: testring.NewKey()})
 		if !kept {
 			_, err := ring.RegionKey(t.Context(), keyring.ReplicationKey)
-			must(t, err)
+			must.NoError(t, err)
 		}
 		_, err := ring.BeginMaster(t.Context())
-		must(t, err)
+		must.NoError(t, err)
 		_, err = ring.RegionKey(t.Context(), keyring.ReplicationKey) // if it is new, the rotation has not written it
-		must(t, err)
+		must.NoError(t, err)
 		_, _, err = ring.RewrapKeys(t.Context(), time.Now())
-		must(t, err)
+		must.NoError(t, err)
 		begun, err := ring.BeginMaster(t.Context())
-		must(t, err)
+		must.NoError(t, err)
 		if !begun.Resumed || (len(begun.Warnings) > 0) != kept {
 			t.Errorf("kept %t: the rotation resumes with %+v", kept, begun)
 		}
@@ -128,7 +122,7 @@ func TestSealed_NamesTheCause(t *testing.T) {
 		changes := n.Changes.Load()
 		n.SetKeys(keyring.Keys{Key: right})
 		n.Check(t.Context())
-		must(t, read(n))
+		must.NoError(t, read(n))
 		if n.Status(t.Context()).Sealed != nil || n.Changes.Load() == changes {
 			t.Errorf("after %q, the node did not report that it is unsealed", cause)
 		}
@@ -147,7 +141,7 @@ func TestCreation_ByANodeWithAnotherKey(t *testing.T) {
 
 	// The first node of a rolling change of the file uses the key that all nodes have.
 	n3 := r.Start("n3", keyring.Keys{Key: next, Previous: old})
-	must(t, wrap(t, n3)(n1))
+	must.NoError(t, wrap(t, n3)(n1))
 	if n3.Check(t.Context()); !strings.Contains(n3.Status(t.Context()).Warning, "rekey --master") {
 		t.Errorf("the status is %+v", n3.Status(t.Context()))
 	}
@@ -181,11 +175,11 @@ func TestKMS_DownAtStartAndLater(t *testing.T) {
 
 		kms.Down.Store(false)
 		time.Sleep(3 * time.Second)
-		withoutCalls(func() { must(t, wrap(t, n)(n)) })
+		withoutCalls(func() { must.NoError(t, wrap(t, n)(n)) })
 
 		kms.Down.Store(true)
 		time.Sleep(time.Minute)
-		withoutCalls(func() { must(t, read(n)) })
+		withoutCalls(func() { must.NoError(t, read(n)) })
 		if s := n.Status(ctx); s.Sealed != nil || !strings.Contains(s.Warning, "a restart would seal this node: the KMS is down") {
 			t.Errorf("the status is %+v", s)
 		}
@@ -198,7 +192,7 @@ func TestKMS_DownAtStartAndLater(t *testing.T) {
 			t.Errorf("the warning stays: %s", s.Warning)
 		}
 		stop()
-		must(t, <-done)
+		must.NoError(t, <-done)
 		for _, message := range []string{"this node is sealed;", "this node is unsealed", "the key needs attention"} {
 			if n := strings.Count(log.String(), message); n != 1 {
 				t.Errorf("%q was logged %d times", message, n)
@@ -220,7 +214,7 @@ func TestKMS_DownBeforeTheRingExists(t *testing.T) {
 	}
 	kms.Down.Store(false)
 	n.Check(t.Context())
-	must(t, wrap(t, n)(n))
+	must.NoError(t, wrap(t, n)(n))
 }
 
 func TestBeginMaster_ChecksTheOtherNodes(t *testing.T) {
@@ -237,12 +231,12 @@ func TestBeginMaster_ChecksTheOtherNodes(t *testing.T) {
 	n2.SetKeys(keyring.Keys{Key: old, KMS: kms})
 	n3.Down.Store(true)
 	begun, err := n1.BeginMaster(t.Context())
-	must(t, err)
+	must.NoError(t, err)
 	if len(begun.Warnings) != 1 || !strings.Contains(begun.Warnings[0], "n3") {
 		t.Errorf("the warnings are %q", begun.Warnings)
 	}
 	kms.Down.Store(true) // n2 has kept the key that it checked
-	must(t, read(n2))
+	must.NoError(t, read(n2))
 	testring.WantError(t, read(n3), fault.Sealed, "secrets.kms is not set")
 }
 

@@ -88,6 +88,12 @@ func runEnginePair(t *testing.T, g generator) *enginePair {
 	p := &enginePair{registryOf: newRegistry(t), listeners: map[string][]*pb.GatewayListener{}}
 	p.addServices(t, g)
 	p.addRoutes(t, g)
+	p.runGateways(t, g)
+	return p
+}
+
+// runGateways adds a gateway for each engine, starts both, and waits for their listeners.
+func (p *enginePair) runGateways(t *testing.T, g generator) {
 	p.addGateways(t, g)
 	s := start(t, p.registryOf)
 	options := func(name string) resources.EnvoyBootstrapOptions {
@@ -102,7 +108,6 @@ func runEnginePair(t *testing.T, g generator) *enginePair {
 			wait.For(t, patience, "the listeners of "+engine, func() bool { return p.observe(t, engine, q)["status"] == "301" })
 		}
 	}
-	return p
 }
 
 func (p *enginePair) addServices(t *testing.T, g generator) {

@@ -13,9 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/test/testutil/scale"
-	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
-	"supercluster/xds/resources"
 	"supercluster/xds/routing/explain"
 )
 
@@ -80,20 +78,7 @@ func runExplainedPair(t *testing.T, g generator) *enginePair {
 		}
 		n++
 	}
-	p.addGateways(t, g)
-	s := start(t, p.registryOf)
-	options := func(name string) resources.EnvoyBootstrapOptions {
-		return resources.EnvoyBootstrapOptions{ID: name, Gateway: name, Servers: []string{s.address}, Region: "dc1"}
-	}
-	runEnvoyWith(t, options("envoy"))
-	runBuiltin(t, options("builtin"))
-	t.Cleanup(func() { requireNoNacks(t, s) })
-	for engine, listeners := range p.listeners {
-		for n := range listeners {
-			q := rawRequest{listener: n, protocol: "HTTP/1.1", method: "GET", host: "ready", target: "/"}
-			wait.For(t, patience, "the listeners of "+engine, func() bool { return p.observe(t, engine, q)["status"] == "301" })
-		}
-	}
+	p.runGateways(t, g)
 	return p
 }
 

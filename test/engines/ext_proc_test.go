@@ -3,8 +3,6 @@ package engines
 import (
 	"bytes"
 	"fmt"
-	"net"
-	"sync"
 	"testing"
 	"time"
 
@@ -14,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/test/testutil/testio"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/wait"
 )
 
@@ -64,13 +62,9 @@ func louder(body []byte) *extprocv3.BodyResponse {
 // filter registers a shouting service of that name, and returns its port.
 func (r *registryOf) filter(t *testing.T) int {
 	t.Helper()
-	l := testio.Listen(t)
 	g := grpc.NewServer()
 	extprocv3.RegisterExternalProcessorServer(g, shouting{})
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = g.Serve(l) })
-	t.Cleanup(func() { g.Stop(); serving.Wait() })
-	port := l.Addr().(*net.TCPAddr).Port
+	port := testgrpc.Serve(t, g).Port
 	r.Register(t, "filter", port)
 	r.Define(t, &pb.Service{Name: "filter", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	return port

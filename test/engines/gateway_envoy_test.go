@@ -234,25 +234,6 @@ func echoes(t *testing.T, what string, dial func() (net.Conn, error)) {
 	})
 }
 
-func echoTCP(t *testing.T) int {
-	l := testio.Listen(t)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			running.Go(func() {
-				defer conn.Close()
-				_, _ = io.Copy(conn, conn)
-			})
-		}
-	})
-	t.Cleanup(func() { l.Close(); running.Wait() })
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 func echoUDP(t *testing.T) int {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -271,4 +252,28 @@ func echoUDP(t *testing.T) int {
 	})
 	t.Cleanup(func() { conn.Close(); running.Wait() })
 	return conn.LocalAddr().(*net.UDPAddr).Port
+}
+
+// serveTCP passes each connection to handle and then closes it. It returns the port.
+func serveTCP(t *testing.T, handle func(net.Conn)) int {
+	l := testio.Listen(t)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() {
+				defer conn.Close()
+				handle(conn)
+			})
+		}
+	})
+	t.Cleanup(func() { l.Close(); running.Wait() })
+	return l.Addr().(*net.TCPAddr).Port
+}
+
+func echoTCP(t *testing.T) int {
+	return serveTCP(t, func(conn net.Conn) { _, _ = io.Copy(conn, conn) })
 }

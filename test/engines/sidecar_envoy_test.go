@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -202,25 +201,11 @@ func testSidecarGRPC(t *testing.T, web *envoy, checks *health.Server) {
 
 // mailServer starts a server that speaks first, and reports how many bytes it read after the client's half-close.
 func mailServer(t *testing.T) int {
-	t.Helper()
-	l := testio.Listen(t)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			running.Go(func() {
-				defer conn.Close()
-				fmt.Fprintln(conn, "220 ready")
-				n, _ := io.Copy(io.Discard, conn)
-				fmt.Fprint(conn, n)
-			})
-		}
+	return serveTCP(t, func(conn net.Conn) {
+		fmt.Fprintln(conn, "220 ready")
+		n, _ := io.Copy(io.Discard, conn)
+		fmt.Fprint(conn, n)
 	})
-	t.Cleanup(func() { l.Close(); running.Wait() })
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 // greeted reports whether a client that sends nothing receives the greeting.

@@ -28,7 +28,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/testgrpc"
-	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -73,15 +72,11 @@ func (l logsOf) Export(_ context.Context, r *collogs.ExportLogsServiceRequest) (
 
 func runCollector(t testing.TB) (*collector, int) {
 	t.Helper()
-	l := testio.Listen(t)
 	c := &collector{}
 	g := grpc.NewServer()
 	coltrace.RegisterTraceServiceServer(g, c)
 	collogs.RegisterLogsServiceServer(g, logsOf{collector: c})
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = g.Serve(l) })
-	t.Cleanup(func() { g.Stop(); serving.Wait() })
-	return c, l.Addr().(*net.TCPAddr).Port
+	return c, testgrpc.Serve(t, g).Port
 }
 
 // observed is a gateway with telemetry: a port for requests to the service web, and one for connections to raw.

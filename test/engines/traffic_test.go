@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,7 +21,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/testgrpc"
-	"supercluster/test/testutil/testio"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 )
@@ -255,14 +253,11 @@ func (f *failing) Check(context.Context, *healthpb.HealthCheckRequest) (*healthp
 // calls starts a gRPC server with default settings and returns a client that reaches it through an Envoy.
 func calls(t *testing.T, service healthpb.HealthServer) healthpb.HealthClient {
 	t.Helper()
-	l := testio.Listen(t)
 	g := grpc.NewServer()
 	healthpb.RegisterHealthServer(g, service)
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = g.Serve(l) })
-	t.Cleanup(func() { g.Stop(); serving.Wait() })
+	address := testgrpc.Serve(t, g)
 	r, e := site(t, nil)
-	r.Register(t, "api", l.Addr().(*net.TCPAddr).Port)
+	r.Register(t, "api", address.Port)
 	r.Define(t, &pb.Service{Name: "api", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	r.Route(t, "api", "api.example", "/", "api")
 	wait.For(t, patience, "the route of the service", func() bool { code, _ := e.get("api.example", "/"); return code != http.StatusNotFound })

@@ -3,7 +3,6 @@ package engines
 import (
 	"compress/gzip"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -17,7 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/proxy"
-	"supercluster/test/testutil/testio"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/waf"
@@ -43,17 +42,13 @@ func (r *registryOf) firewall(t *testing.T, c waf.Config) *firewall {
 		configureBuiltin(t, func(p *proxy.Config) { p.Firewall.RuleSets, p.Firewall.Event = c.Files, c.Event })
 		return f
 	}
-	l := testio.Listen(t)
 	w, err := waf.New(c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	g := grpc.NewServer()
 	w.Register(g)
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = g.Serve(l) })
-	t.Cleanup(func() { g.Stop(); serving.Wait() })
-	r.Register(t, "waf", l.Addr().(*net.TCPAddr).Port)
+	r.Register(t, "waf", testgrpc.Serve(t, g).Port)
 	r.Define(t, &pb.Service{Name: "waf", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	return f
 }

@@ -24,7 +24,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/procs"
-	"supercluster/test/testutil/testio"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/wait"
 )
 
@@ -168,9 +168,6 @@ func TestDrain_GoesBackForGRPCAndTCP(t *testing.T) {
 
 // failingGRPC returns the port of a server that fails every call.
 func failingGRPC(t *testing.T) int {
-	l := testio.Listen(t)
 	s := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return status.Error(codes.Internal, "broken") }))
-	go func() { _ = s.Serve(l) }()
-	t.Cleanup(s.Stop)
-	return l.Addr().(*net.TCPAddr).Port
+	return testgrpc.Serve(t, s).Port
 }

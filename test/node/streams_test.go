@@ -23,6 +23,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/limits/rule"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/xds/resources"
 )
 
@@ -138,7 +139,7 @@ func (s streamTest) countConnection(ctx context.Context, tenant string) (grpc.Cl
 
 func TestStreams_EndWhenAccessEnds(t *testing.T) {
 	address, _ := devServer(t)
-	s := streamTest{t, address, dialServer(t, address)}
+	s := streamTest{t, address, testgrpc.Dial(t, address)}
 	s.cli("", "tenant", "create", "shop")
 	for _, namespace := range []string{"prod", "test"} {
 		s.cli("", "namespace", "create", namespace, "-t", "shop")

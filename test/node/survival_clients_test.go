@@ -1,14 +1,12 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +16,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	library "supercluster/client"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testlog"
 	"supercluster/test/testutil/wait"
 )
 
@@ -26,24 +25,7 @@ type mutingRelay struct {
 	address string
 	muted   atomic.Bool
 	// sent has everything that clients have sent.
-	sent sharedText
-}
-
-type sharedText struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (s *sharedText) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(p)
-}
-
-func (s *sharedText) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.String()
+	sent testlog.Buffer
 }
 
 func startMutingRelay(t *testing.T, server string) *mutingRelay {
@@ -88,7 +70,7 @@ func clientOf(t *testing.T, servers string, onRegion func(string)) *library.Clie
 }
 
 // runOn runs a command with a list of servers, and returns all its output.
-func runOn(ctx context.Context, servers, line string, out *sharedText) (string, int) {
+func runOn(ctx context.Context, servers, line string, out *testlog.Buffer) (string, int) {
 	code := testcli.Run(ctx, append(strings.Fields(line), "--server", servers), strings.NewReader(""), out, out)
 	return out.String(), code
 }
@@ -113,7 +95,7 @@ func clientsFailOver(t *testing.T, outage string) {
 	var region atomic.Value
 	holder, contender := clientOf(t, servers, func(name string) { region.Store(name) }), clientOf(t, all[2].Config.Listen.GRPC, nil)
 	lock := importOK(holder.Acquire(ctx, "job"))
-	var watched sharedText
+	var watched testlog.Buffer
 	go runOn(ctx, servers, "kv watch w/ --prefix --progress", &watched)
 	wait.For(t, time.Minute, "the watch starts", func() bool { return strings.Contains(watched.String(), "progress") })
 	importOK(holder.PutKey(ctx, "w/0", nil))
@@ -127,14 +109,14 @@ func clientsFailOver(t *testing.T, outage string) {
 	}
 	importOK(contender.PutKey(ctx, "w/1", nil))
 	importOK(holder.PutKey(ctx, "w/2", []byte("fenced"), lock.Fence()))
-	out, _ := runOn(ctx, servers, "kv get w/2", &sharedText{})
+	out, _ := runOn(ctx, servers, "kv get w/2", &testlog.Buffer{})
 	if !strings.Contains(out, "fenced") || !strings.Contains(out, "region dc2 answered") {
 		t.Errorf("a new client got %q", out)
 	}
-	if out, code := runOn(ctx, servers, "kv put w/3 new", &sharedText{}); code != 0 {
+	if out, code := runOn(ctx, servers, "kv put w/3 new", &testlog.Buffer{}); code != 0 {
 		t.Errorf("a new client cannot write: %s", out)
 	}
-	out, code := runOn(ctx, servers, "kv put stays-at-home 1 -n plain --timeout 6s", &sharedText{})
+	out, code := runOn(ctx, servers, "kv put stays-at-home 1 -n plain --timeout 6s", &testlog.Buffer{})
 	if (code == 0) != (outage == "cut off") || outage == "killed" && !strings.Contains(out, "cannot fail over") {
 		t.Errorf("a write to an ordinary namespace exits with %d: %s", code, out)
 	}

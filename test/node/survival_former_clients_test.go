@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testlog"
 	"supercluster/test/testutil/wait"
 )
 
@@ -27,7 +28,7 @@ func clientsOutliveMembership(t *testing.T, how string) {
 	dc1.succeeds("secret put db password=first")
 	ctx, servers := within(t, 4*time.Minute), "dc1="+dc1.Config.Listen.GRPC+",dc2="+dc2.Config.Listen.GRPC
 	handle := importOK(clientOf(t, servers, nil).WatchSecret(ctx, "db"))
-	var keys, secrets, holder sharedText
+	var keys, secrets, holder testlog.Buffer
 	go runOn(ctx, servers, "kv watch k", &keys)
 	go runOn(ctx, servers, "secret get db -o json --watch", &secrets)
 	ended := make(chan string, 1)
@@ -39,7 +40,7 @@ func clientsOutliveMembership(t *testing.T, how string) {
 	works := func(value string) {
 		t.Helper()
 		for _, line := range []string{"kv put k " + value, "secret put db password=" + value + " --description " + value} {
-			if out, code := runOn(ctx, servers, line+" --timeout 40s", &sharedText{}); code != 0 {
+			if out, code := runOn(ctx, servers, line+" --timeout 40s", &testlog.Buffer{}); code != 0 {
 				t.Fatalf("%s exits with %d: %s", line, code, out)
 			}
 		}

@@ -17,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/test/testutil/testlog"
 	"supercluster/test/testutil/wait"
 )
 
@@ -87,7 +88,7 @@ func TestSurvival_FormerMembersRejectTheData(t *testing.T) {
 	dc2.succeeds("config put c v")
 	servers := "dc2=" + dc2.Config.Listen.GRPC + ",dc1=" + dc1.Config.Listen.GRPC
 	both := func(line string) func() string {
-		return func() string { out, _ := runOn(t.Context(), servers, line, &sharedText{}); return out }
+		return func() string { out, _ := runOn(t.Context(), servers, line, &testlog.Buffer{}); return out }
 	}
 	dc1.do("kv put k original")
 	awaitText(t, "original", both("kv get k"))

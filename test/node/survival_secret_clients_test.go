@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testlog"
 	"supercluster/test/testutil/wait"
 )
 
@@ -32,12 +33,12 @@ func secretsFailOver(t *testing.T, outage string) {
 	witness, other := startMutingRelay(t, all[2].Config.Listen.GRPC), startMutingRelay(t, all[1].Config.Listen.GRPC)
 	ctx, servers := within(t, 3*time.Minute), "dc1="+all[0].Config.Listen.GRPC+",dc3="+witness.address+",dc2="+other.address
 	handle := importOK(clientOf(t, servers, nil).WatchSecret(ctx, "db"))
-	var watched sharedText
+	var watched testlog.Buffer
 	go runOn(ctx, servers, "secret get db -o json --watch", &watched)
 	wait.For(t, time.Minute, "the watch starts", func() bool { return strings.Contains(watched.String(), "first") })
 	succeeds := func(line, want string) {
 		t.Helper()
-		if out, code := runOn(ctx, servers, line+" --timeout 40s", &sharedText{}); code != 0 || !strings.Contains(out, want) {
+		if out, code := runOn(ctx, servers, line+" --timeout 40s", &testlog.Buffer{}); code != 0 || !strings.Contains(out, want) {
 			t.Fatalf("%s exits with %d: %s", line, code, out)
 		}
 	}
@@ -62,7 +63,7 @@ func secretsFailOver(t *testing.T, outage string) {
 	succeeds("certificate list", "region dc2 answered")
 	if outage == "killed" {
 		for _, line := range []string{"secret put db password=stays-at-home", "secret get db --reveal", "secret list"} {
-			out, code := runOn(ctx, servers, line+" -n plain --timeout 6s", &sharedText{})
+			out, code := runOn(ctx, servers, line+" -n plain --timeout 6s", &testlog.Buffer{})
 			if code == 0 || !strings.Contains(out, "cannot fail over") {
 				t.Errorf("%s in an ordinary namespace exits with %d: %s", line, code, out)
 			}
@@ -134,7 +135,7 @@ func TestSurvival_ConsulAgentFailsOver(t *testing.T) {
 	ctx, agent, other := within(t, 3*time.Minute), fmt.Sprint("127.0.0.1:", all[0].port()), startMutingRelay(t, all[1].Config.Listen.HTTP)
 	line := fmt.Sprintf("agent --node host --dns off --leave-on-terminate=false --http %s --http-server dc1=%s,dc2=%s",
 		agent, all[0].Config.Listen.HTTP, other.address)
-	go runOn(ctx, all[0].Config.Listen.GRPC, line, &sharedText{})
+	go runOn(ctx, all[0].Config.Listen.GRPC, line, &testlog.Buffer{})
 	send := func(address, method, path, body string, header http.Header) string {
 		request := importOK(http.NewRequestWithContext(ctx, method, "http://"+address+"/v1/"+path, strings.NewReader(body)))
 		request.Header, request.Close = header, true

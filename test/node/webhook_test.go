@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/testcli"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testreceiver"
 	"supercluster/test/testutil/wait"
 )
@@ -131,7 +132,7 @@ func testWebhookCommands(c webhookCLI, server string) {
 
 func testWebhookSecrets(c webhookCLI, server string) {
 	r := testreceiver.Start(c.T)
-	watch, err := pb.NewWatchServiceClient(dialServer(c.T, server)).Watch(c.Context(), &pb.WatchRequest{Kind: pb.Kind_KIND_WEBHOOK, Prefix: "keys", FromRevision: 1})
+	watch, err := pb.NewWatchServiceClient(testgrpc.Dial(c.T, server)).Watch(c.Context(), &pb.WatchRequest{Kind: pb.Kind_KIND_WEBHOOK, Prefix: "keys", FromRevision: 1})
 	if err != nil {
 		c.Fatal(err)
 	}

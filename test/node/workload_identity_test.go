@@ -23,6 +23,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/xds/resources"
 )
 
@@ -43,7 +44,7 @@ func greedyRequest[K crypto.Signer](key K, err error) string {
 
 func TestWorkloadIdentity(t *testing.T) {
 	address, _ := devServer(t)
-	s := streamTest{t, address, dialServer(t, address)}
+	s := streamTest{t, address, testgrpc.Dial(t, address)}
 	s.cli("", "tenant", "create", "shop")
 	s.cli("", "namespace", "create", "prod", "-t", "shop")
 	bind := func(service string) {

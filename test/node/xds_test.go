@@ -75,11 +75,6 @@ func TestXDS_StreamLimitFitsTheConnections(t *testing.T) {
 	}
 }
 
-func dialServer(t *testing.T, address string) *grpc.ClientConn {
-	t.Helper()
-	return testgrpc.Dial(t, address)
-}
-
 // firstClusters opens a stream as a sidecar of a namespace does and gives the clusters of the first response.
 func firstClusters(ctx context.Context, t *testing.T, conn *grpc.ClientConn, namespace string) []string {
 	t.Helper()
@@ -112,7 +107,7 @@ func TestXDS_ANewStreamKnowsEarlierWrites(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	address, stop := devServer(t)
 	defer stop()
-	conn := dialServer(t, address)
+	conn := testgrpc.Dial(t, address)
 	defer conn.Close()
 	services, tenants := pb.NewRegistryServiceClient(conn), pb.NewTenantServiceClient(conn)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -151,7 +146,7 @@ func TestStop_StreamsDoNotHoldItUp(t *testing.T) {
 	alone := stop()
 	address, stop := devServer(t)
 	for range 3 {
-		conn := dialServer(t, address)
+		conn := testgrpc.Dial(t, address)
 		defer conn.Close()
 		firstClusters(t.Context(), t, conn, "default")
 	}

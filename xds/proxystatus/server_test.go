@@ -17,21 +17,15 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/must"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func listen(t *testing.T) net.Listener {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	must(t, err)
+	must.NoError(t, err)
 	return l
 }
 
@@ -40,11 +34,11 @@ func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
 func start(t *testing.T, probes string) (s *Server, address string) {
 	t.Helper()
 	parsed, err := ParseProbes("probes", probes)
-	must(t, err)
+	must.NoError(t, err)
 	s = New(parsed)
 	l, done := listen(t), make(chan error)
 	go func() { done <- s.Run(t.Context(), l) }()
-	t.Cleanup(func() { must(t, <-done) })
+	t.Cleanup(func() { must.NoError(t, <-done) })
 	return s, l.Addr().String()
 }
 
@@ -52,13 +46,13 @@ func start(t *testing.T, probes string) (s *Server, address string) {
 func expect(t *testing.T, target, want string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+target, nil)
-	must(t, err)
+	must.NoError(t, err)
 	request.Header = http.Header{"User-Agent": {"kube-probe/1.34"}, "X-Caller": {"1"}}
 	response, err := http.DefaultClient.Do(request)
-	must(t, err)
+	must.NoError(t, err)
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(response.Body)
-	must(t, err)
+	must.NoError(t, err)
 	if got := fmt.Sprintf("%d %s", response.StatusCode, body); got != want+"\n" {
 		t.Errorf("%s: got %q, want %q", target, got, want)
 	}
@@ -78,20 +72,20 @@ func TestReadinessAndDrain(t *testing.T) {
 	}
 	t.Setenv("TMPDIR", t.TempDir())
 	_, err := New(nil).AllowDrain(address) // a proxy that was killed
-	must(t, err)
+	must.NoError(t, err)
 	if err := Drain(t.Context(), address); !fault.Is(err, fault.Denied) {
 		t.Errorf("a drain with an old secret: %v", err)
 	}
 	remove, err := s.AllowDrain(address)
-	must(t, err)
+	must.NoError(t, err)
 	defer remove()
 	s.SetHung(true)
 	expect(t, address+"/live", "503 the proxy does not respond")
 	expect(t, address+"/ready", "503 the proxy does not respond")
 	s.SetHung(false)
 	expect(t, address+"/ready", "200 ok")
-	must(t, Drain(t.Context(), address))
-	must(t, Drain(t.Context(), address))
+	must.NoError(t, Drain(t.Context(), address))
+	must.NoError(t, Drain(t.Context(), address))
 	<-s.Leaving()
 	s.Ready()
 	expect(t, address+"/ready", "503 draining")

@@ -3,17 +3,19 @@ package local
 import (
 	"syscall"
 	"testing"
+
+	"supercluster/test/testutil/must"
 )
 
 func TestDirectory_CloseUnlocksDespiteAForkedChild(t *testing.T) {
 	path := t.TempDir()
 	dir, err := OpenDirectory(path)
-	must(t, err)
+	must.NoError(t, err)
 	inherited, err := syscall.Dup(int(dir.handle.Fd()))
-	must(t, err)
-	defer func() { must(t, syscall.Close(inherited)) }()
+	must.NoError(t, err)
+	defer func() { must.NoError(t, syscall.Close(inherited)) }()
 	dir.Close()
 	dir, err = OpenDirectory(path)
-	must(t, err)
+	must.NoError(t, err)
 	dir.Close()
 }

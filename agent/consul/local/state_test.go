@@ -16,6 +16,7 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
 	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/must"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -26,22 +27,15 @@ type node struct {
 	stop func()
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func start(t *testing.T, path string) *node {
 	t.Helper()
 	dir, err := OpenDirectory(path)
-	must(t, err)
+	must.NoError(t, err)
 	host := &checks.Host{Node: "n"}
 	s, err := New(Config{Node: "n", Directory: dir, Log: slog.New(slog.DiscardHandler), Runner: func(c Check) (checks.Runner, error) {
 		return host.Runner(c.Definition, c.File, c.Credential)
 	}}, nil, nil)
-	must(t, err)
+	must.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	go s.Run(ctx)
 	n := &node{s, t, func() { cancel(); synctest.Wait(); dir.Close() }}
@@ -51,8 +45,8 @@ func start(t *testing.T, path string) *node {
 
 func (n *node) register(body string) error {
 	var d wire.ServiceDefinition
-	must(n.t, wire.Decode([]byte(body), &d))
-	must(n.t, agentapi.Normalize(&d))
+	must.NoError(n.t, wire.Decode([]byte(body), &d))
+	must.NoError(n.t, agentapi.Normalize(&d))
 	service, checks := Split(&d, Origin{Credential: upstream.Credential{Token: "secret"}})
 	_, err := n.Register(service, checks, false)
 	return err
@@ -60,7 +54,7 @@ func (n *node) register(body string) error {
 
 func (n *node) pass(id string) {
 	_, err := n.UpdateTTL(id, wire.Passing, "fine")
-	must(n.t, err)
+	must.NoError(n.t, err)
 }
 
 // after requires the status of a check after some time. An empty status means that it does not exist.
@@ -81,11 +75,11 @@ func TestState_TTLAliasAndRemoval(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := start(t, t.TempDir())
 		const web = `{"Name": "web", "Check": {"TTL": "10s", "DeregisterCriticalServiceAfter": "1s"}}`
-		must(t, n.register(`{"Name": "proxy", "Check": {"AliasService": "web"}}`))
-		must(t, n.register(web))
+		must.NoError(t, n.register(`{"Name": "proxy", "Check": {"AliasService": "web"}}`))
+		must.NoError(t, n.register(web))
 		n.after(50*time.Second, "service:proxy", wire.Critical)
 		n.pass("service:web")
-		must(t, n.register(web))
+		must.NoError(t, n.register(web))
 		n.after(9*time.Second, "service:proxy", wire.Passing)
 		n.after(time.Second, "service:web", wire.Critical)
 		n.after(59*time.Second, "service:proxy", wire.Critical)
@@ -101,8 +95,8 @@ func TestState_SurvivesARestart(t *testing.T) {
 		if _, err := OpenDirectory(dir); !fault.Is(err, fault.Conflict) {
 			t.Errorf("opening the directory twice: %v", err)
 		}
-		must(t, n.register(`{"Name": "web", "Check": {"TTL": "10s"}}`))
-		must(t, n.Maintenance("", true, "upgrade", upstream.Credential{}))
+		must.NoError(t, n.register(`{"Name": "web", "Check": {"TTL": "10s"}}`))
+		must.NoError(t, n.Maintenance("", true, "upgrade", upstream.Credential{}))
 		n.pass("service:web")
 		n.stop()
 		time.Sleep(6 * time.Second)
@@ -111,7 +105,7 @@ func TestState_SurvivesARestart(t *testing.T) {
 		n.after(time.Second, "service:web", wire.Critical)
 		n.after(0, wire.NodeMaintenance, wire.Critical)
 		info, err := os.Stat(dir + "/" + definitionsFile)
-		if must(t, err); info.Mode() != 0o600 || n.Snapshot().Services["web"].Credential.Token != "secret" {
+		if must.NoError(t, err); info.Mode() != 0o600 || n.Snapshot().Services["web"].Credential.Token != "secret" {
 			t.Errorf("the mode is %v, and the service is %+v", info.Mode(), n.Snapshot().Services["web"])
 		}
 	})
@@ -120,12 +114,12 @@ func TestState_SurvivesARestart(t *testing.T) {
 // deferred registers a service while the servers are down.
 func (n *node) deferred(body string) {
 	var d wire.ServiceDefinition
-	must(n.t, wire.Decode([]byte(body), &d))
-	must(n.t, agentapi.Normalize(&d))
+	must.NoError(n.t, wire.Decode([]byte(body), &d))
+	must.NoError(n.t, agentapi.Normalize(&d))
 	service, checks := Split(&d, Origin{})
 	undo, err := n.Register(service, checks, true)
-	must(n.t, err)
-	must(n.t, n.Defer(Registration{ServiceID: d.ID}, undo))
+	must.NoError(n.t, err)
+	must.NoError(n.t, n.Defer(Registration{ServiceID: d.ID}, undo))
 }
 
 func TestState_UndoesARejectedRegistrationAfterARestart(t *testing.T) {
@@ -133,30 +127,30 @@ func TestState_UndoesARejectedRegistrationAfterARestart(t *testing.T) {
 		dir := t.TempDir()
 		n := start(t, dir)
 		for _, name := range []string{"web", "again", "gone"} {
-			must(t, n.register(`{"Name": "`+name+`", "Port": 1, "Check": {"TTL": "10s"}}`))
+			must.NoError(t, n.register(`{"Name": "`+name+`", "Port": 1, "Check": {"TTL": "10s"}}`))
 			n.deferred(`{"Name": "` + name + `", "Port": 2}`)
 		}
 		n.deferred(`{"Name": "web", "Port": 3}`)
 		n.deferred(`{"Name": "new", "Port": 2}`)
 		n.deferred(`{"Name": "new", "Port": 3}`)
-		must(t, n.Deregister("gone"))
+		must.NoError(t, n.Deregister("gone"))
 		n.deferred(`{"Name": "gone", "Port": 3}`)
 		disk := func(notes string) (c Check) {
-			must(t, wire.Decode([]byte(`{"ID": "disk", "TTL": "10s", "Notes": "`+notes+`"}`), &c.Definition))
+			must.NoError(t, wire.Decode([]byte(`{"ID": "disk", "TTL": "10s", "Notes": "`+notes+`"}`), &c.Definition))
 			return c
 		}
 		_, err := n.RegisterCheck(disk("accepted"))
-		must(t, err)
+		must.NoError(t, err)
 		undo, err := n.RegisterCheck(disk("rejected"))
-		must(t, err)
-		must(t, n.Defer(Registration{CheckID: "disk"}, undo))
+		must.NoError(t, err)
+		must.NoError(t, n.Defer(Registration{CheckID: "disk"}, undo))
 		n.stop()
 
 		n = start(t, dir)
 		n.deferred(`{"Name": "again", "Port": 3}`)
 		for range 2 {
 			_, err = n.Confirm(n.Snapshot(), func(Registration) bool { return true })
-			must(t, err)
+			must.NoError(t, err)
 		}
 		s := n.Snapshot()
 		for _, name := range []string{"web", "again"} {
@@ -176,7 +170,7 @@ func TestState_AFailedChangeHasNoEffect(t *testing.T) {
 		dir := t.TempDir() + "/data"
 		n := start(t, dir)
 		script := n.register(`{"Name": "web", "Check": {"Args": ["/bin/true"], "Interval": "1s"}}`)
-		must(t, os.RemoveAll(dir))
+		must.NoError(t, os.RemoveAll(dir))
 		if unsaved := n.register(`{"Name": "db"}`); script == nil || unsaved == nil || len(n.Snapshot().Services) > 0 {
 			t.Errorf("got %v and %v, with the services %v", script, unsaved, n.Snapshot().Services)
 		}
@@ -188,12 +182,12 @@ func TestState_TTLExpiresWhileTheAgentIsDown(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			dir, crashed := t.TempDir(), t.TempDir()
 			n := start(t, dir)
-			must(t, n.register(`{"Name": "web", "Check": {"TTL": "10s", "Status": "passing"}}`))
+			must.NoError(t, n.register(`{"Name": "web", "Check": {"TTL": "10s", "Status": "passing"}}`))
 			if renewed {
 				n.pass("service:web")
 			}
 			n.after(savePeriod, "service:web", wire.Passing)
-			must(t, os.CopyFS(crashed, os.DirFS(dir)))
+			must.NoError(t, os.CopyFS(crashed, os.DirFS(dir)))
 			n.stop()
 			time.Sleep(10 * time.Second)
 			start(t, dir).after(0, "service:web", wire.Critical)

@@ -25,6 +25,7 @@ import (
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/cmd/supercluster/cli/traffic"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testio"
 )
 
@@ -78,18 +79,11 @@ func (f *fake) got() []*pb.PutConfigRequest {
 
 func (f *fake) start(t *testing.T, opts ...grpc.ServerOption) string {
 	t.Helper()
-	l := testio.Listen(t)
 	s := grpc.NewServer(opts...)
 	pb.RegisterConfigServiceServer(s, f)
 	pb.RegisterTenantServiceServer(s, f)
 	pb.RegisterWatchServiceServer(s, f)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = s.Serve(l)
-	}()
-	t.Cleanup(func() { s.Stop(); <-done })
-	return l.Addr().String()
+	return testgrpc.Serve(t, s).String()
 }
 
 // runCLI runs a command line and returns its standard output, standard error and exit code.

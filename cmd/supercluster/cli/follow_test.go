@@ -13,7 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/test/testutil/testio"
+	"supercluster/test/testutil/testgrpc"
 )
 
 type watchStream = grpc.ServerStreamingServer[pb.WatchResponse]
@@ -27,12 +27,9 @@ func resumedAt(t *testing.T) string {
 
 // serve runs a server with the services that register adds.
 func serve(t *testing.T, register func(*grpc.Server)) string {
-	l := testio.Listen(t)
-	s, done := grpc.NewServer(), make(chan struct{})
+	s := grpc.NewServer()
 	register(s)
-	go func() { _ = s.Serve(l); close(done) }()
-	t.Cleanup(func() { s.Stop(); <-done })
-	return l.Addr().String()
+	return testgrpc.Serve(t, s).String()
 }
 
 // A watch that has had no message resumes where it began, also if its server does not say where.

@@ -16,28 +16,22 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/kubernetes/internal/inject"
+	"supercluster/test/testutil/must"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func parse[T any](t testing.TB, text string) *T {
 	t.Helper()
 	value := new(T)
-	check(t, yaml.Unmarshal([]byte(text), value))
+	must.NoError(t, yaml.Unmarshal([]byte(text), value))
 	return value
 }
 
 func encode(t testing.TB, value any) string {
 	t.Helper()
 	text, err := json.Marshal(value)
-	check(t, err)
+	must.NoError(t, err)
 	return string(text)
 }
 
@@ -53,7 +47,7 @@ func contains(t *testing.T, text string, parts ...string) {
 func requestOf(t testing.TB, pod string) (request admission.Request) {
 	t.Helper()
 	raw, err := yaml.YAMLToJSON([]byte(pod))
-	check(t, err)
+	must.NoError(t, err)
 	request.Namespace, request.Object.Raw = "shop", raw
 	return request
 }
@@ -79,9 +73,9 @@ func admitted(t testing.TB, in *Injector, pod string) string {
 		return "denied: " + response.Result.Message
 	}
 	patch, err := jsonpatch.DecodePatch([]byte(encode(t, response.Patches)))
-	check(t, err)
+	must.NoError(t, err)
 	request.Object.Raw, err = patch.Apply(request.Object.Raw)
-	check(t, err)
+	must.NoError(t, err)
 	if response = Verify(t.Context(), request); !response.Allowed {
 		t.Fatalf("an injected pod was rejected: %s", response.Result.Message)
 	}
@@ -187,7 +181,7 @@ func FuzzAnnotations(f *testing.F) {
 		var pod corev1.Pod
 		pod.Namespace, pod.Annotations = "shop", map[string]string{"supercluster.io/" + name: value}
 		if injected, err := new(inject.Config).Inject(&pod, "web", "secret"); err == nil {
-			check(t, inject.Verify(injected))
+			must.NoError(t, inject.Verify(injected))
 		}
 	})
 }

@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"supercluster/test/testutil/must"
 )
 
 func TestCertificate_StaysTrustedDuringRenewal(t *testing.T) {
@@ -19,9 +21,9 @@ func TestCertificate_StaysTrustedDuringRenewal(t *testing.T) {
 	a, b := &Certificate{Client: api, Secret: key, Host: host, Configuration: "c"}, &Certificate{Client: api, Secret: key, Host: host, Configuration: "c"}
 	step := func(c *Certificate, ahead time.Duration) *x509.Certificate {
 		t.Helper()
-		check(t, c.check(t.Context(), time.Now().Add(ahead)))
+		must.NoError(t, c.check(t.Context(), time.Now().Add(ahead)))
 		for _, object := range []kube.Object{mutating, validating, secret} {
-			check(t, api.Get(t.Context(), key, object))
+			must.NoError(t, api.Get(t.Context(), key, object))
 		}
 		for _, bundle := range [][]byte{mutating.Webhooks[0].ClientConfig.CABundle, validating.Webhooks[0].ClientConfig.CABundle} {
 			roots := x509.NewCertPool()
@@ -29,7 +31,7 @@ func TestCertificate_StaysTrustedDuringRenewal(t *testing.T) {
 			for _, replica := range []*Certificate{a, b} {
 				if serving, err := replica.Get(nil); err == nil {
 					_, err = serving.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: host})
-					check(t, err)
+					must.NoError(t, err)
 				}
 			}
 		}
@@ -46,7 +48,7 @@ func TestCertificate_StaysTrustedDuringRenewal(t *testing.T) {
 		t.Fatal("the replicas did not switch to the new certificate")
 	}
 	secret.Data, mutating.Webhooks[0].ClientConfig.CABundle = nil, nil
-	check(t, api.Update(t.Context(), secret))
-	check(t, api.Update(t.Context(), mutating))
+	must.NoError(t, api.Update(t.Context(), secret))
+	must.NoError(t, api.Update(t.Context(), mutating))
 	step(b, 0)
 }

@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/policy"
+	"supercluster/test/testutil/must"
 )
 
 func TestFields_AreThoseThatPoliciesAccept(t *testing.T) {
@@ -29,7 +30,7 @@ func TestFormats_WriteNoControlCharacters(t *testing.T) {
 		values = append(values, string([]byte{'a', byte(c), 'b'}))
 	}
 	for format, quotes := range map[string]int{"json": 0, "combined": 6, all: 20} {
-		l := must(newLayout(&pb.AccessLog{Format: format, Fields: map[string]string{"all": all}}, requestFields, all))
+		l := must.Value(newLayout(&pb.AccessLog{Format: format, Fields: map[string]string{"all": all}}, requestFields, all))
 		for _, value := range values {
 			e := entryWith(value)
 			line := strings.TrimSuffix(string(l.appendLine(nil, e)), "\n")
@@ -39,7 +40,7 @@ func TestFormats_WriteNoControlCharacters(t *testing.T) {
 				t.Errorf("%q has left its field: %q", value, line)
 			}
 			var scope logsv1.ScopeLogs
-			must(0, proto.Unmarshal(l.appendRecord(nil, e), &scope))
+			must.Value(0, proto.Unmarshal(l.appendRecord(nil, e), &scope))
 			record := scope.GetLogRecords()[0]
 			written := line + record.GetBody().GetStringValue()
 			for _, a := range record.GetAttributes() {

@@ -15,17 +15,18 @@ import (
 
 	"supercluster/proxy/internal/certs"
 	"supercluster/proxy/internal/upstream"
+	"supercluster/test/testutil/must"
 )
 
 func TestOTLP(t *testing.T) {
-	server, l, c := grpc.NewServer(), must(net.Listen("tcp", "127.0.0.1:0")), &testCollector{records: make(chan string, 2)}
+	server, l, c := grpc.NewServer(), must.Value(net.Listen("tcp", "127.0.0.1:0")), &testCollector{records: make(chan string, 2)}
 	collectorv1.RegisterLogsServiceServer(server, c)
 	go func() { _ = server.Serve(l) }()
 	defer server.Stop()
 	clusters := upstream.NewSet(certs.NewStore(), nil, quiet)
 	defer finish(clusters.Run)
 	const options = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions"
-	must(0, errors.Join(
+	must.Value(0, errors.Join(
 		clusters.Put(decode(&clusterv3.Cluster{}, `name:"c" type:EDS typed_extension_protocol_options{key:"`+options+
 			`" value{[type.googleapis.com/`+options+`]{explicit_http_config{http2_protocol_options{}}}}}`)),
 		clusters.PutEndpoints(decode(&endpointv3.ClusterLoadAssignment{}, fmt.Sprintf(

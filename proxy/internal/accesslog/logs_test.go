@@ -17,19 +17,13 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/must"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func decode[M proto.Message](m M, text string) M {
-	return must(m, prototext.Unmarshal([]byte(text), m))
+	return must.Value(m, prototext.Unmarshal([]byte(text), m))
 }
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -37,13 +31,13 @@ var quiet = slog.New(slog.DiscardHandler)
 func finish(run func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	must(0, run(ctx))
+	must.Value(0, run(ctx))
 }
 
 func open(s *Set, config, path string) *Logs {
 	c := decode(&pb.BuiltinLog{}, config)
 	c.Log.To = path
-	return must(s.Open([]*pb.BuiltinLog{c}))
+	return must.Value(s.Open([]*pb.BuiltinLog{c}))
 }
 
 func exchange() (*message.Request, *message.Response) {
@@ -77,7 +71,7 @@ func TestFormatsAndFilters(t *testing.T) {
 		r.Route.Unlogged = true
 		logs.Request(r, res)
 		finish(s.Run)
-		if got := strings.TrimSuffix(string(must(os.ReadFile(path))), "\n"); got != want {
+		if got := strings.TrimSuffix(string(must.Value(os.ReadFile(path))), "\n"); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", config, got, want)
 		}
 	}
@@ -102,7 +96,7 @@ func TestFailuresAfterChangeAndRotation(t *testing.T) {
 	logs := open(s, config, path)
 	defer open(s, config, path).Close()
 	logs.Close()
-	must(0, os.Rename(path, path+".1"))
+	must.Value(0, os.Rename(path, path+".1"))
 	s.Reopen()
 	logs.Connection(Connection{})
 	logs.Connection(Connection{Failure: "UH"})
@@ -114,7 +108,7 @@ func TestFailuresAfterChangeAndRotation(t *testing.T) {
 		logs.Request(r, res)
 	}
 	finish(s.Run)
-	if got := string(must(os.ReadFile(path))); got != "UH -\n- Unavailable\n" {
+	if got := string(must.Value(os.ReadFile(path))); got != "UH -\n- Unavailable\n" {
 		t.Errorf("got %q", got)
 	}
 }

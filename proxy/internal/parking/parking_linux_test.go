@@ -12,23 +12,17 @@ import (
 	"time"
 
 	"supercluster/internal/base/rawio"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testca"
 )
 
 const patience = 20 * time.Second
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func pair(t *testing.T) (client, server net.Conn) {
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.Value(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
-	client = must(net.Dial("tcp", l.Addr().String()))
-	server = New(rawio.Direct(must(l.Accept())), func(resume func()) { resume() })
+	client = must.Value(net.Dial("tcp", l.Addr().String()))
+	server = New(rawio.Direct(must.Value(l.Accept())), func(resume func()) { resume() })
 	_ = client.SetDeadline(time.Now().Add(patience))
 	t.Cleanup(func() { _, _ = client.Close(), server.Close() })
 	return client, server
@@ -60,7 +54,7 @@ func expectCount(t *testing.T, want int) {
 
 func TestPark_Resumes(t *testing.T) {
 	for name, cause := range map[string]func(client, server net.Conn){
-		"input":        func(client, _ net.Conn) { must(client.Write([]byte("a"))) },
+		"input":        func(client, _ net.Conn) { must.Value(client.Write([]byte("a"))) },
 		"end of input": func(client, _ net.Conn) { _ = client.(*net.TCPConn).CloseWrite() },
 		"reset":        func(client, _ net.Conn) { _, _ = client.(*net.TCPConn).SetLinger(0), client.Close() },
 		"close":        func(_, server net.Conn) { _ = server.Close() },
@@ -71,8 +65,8 @@ func TestPark_Resumes(t *testing.T) {
 			client, server := pair(t)
 			park(t, server, time.Now().Add(time.Millisecond))()
 			await := park(t, server, time.Now().Add(time.Hour))
-			must(server.Write([]byte("a")))
-			must(client.Read(make([]byte, 1)))
+			must.Value(server.Write([]byte("a")))
+			must.Value(client.Read(make([]byte, 1)))
 			expectCount(t, 1)
 			cause(client, server)
 			await()
@@ -85,7 +79,7 @@ func TestPark_MissesNothingThatCameBefore(t *testing.T) {
 	client, server := pair(t)
 	Wake(server)
 	park(t, server, time.Time{})()
-	must(client.Write([]byte("a")))
+	must.Value(client.Write([]byte("a")))
 	for range 3 {
 		park(t, server, time.Time{})()
 	}
@@ -190,23 +184,23 @@ func TestPark_DropsOnlyEmptyBuffersOfTLS(t *testing.T) {
 		}
 	}
 	wire.buffer = new(bytes.Buffer)
-	must(client.Write([]byte("hello")))
+	must.Value(client.Write([]byte("hello")))
 
 	timeOut()
 	await := park(t, server, time.Time{})
 	if n := rawInput(server).Cap() + handshake(server).Cap() + int(plaintext(server).Size()); n > 0 {
 		t.Errorf("the buffers keep %d bytes", n)
 	}
-	must(near.Write(wire.buffer.Next(10)))
+	must.Value(near.Write(wire.buffer.Next(10)))
 	await()
 	for rawInput(server).Len() < 10 {
 		timeOut()
 	}
 	await = park(t, server, time.Time{})
-	must(near.Write(wire.buffer.Bytes()))
+	must.Value(near.Write(wire.buffer.Bytes()))
 	await()
 	_ = server.SetReadDeadline(time.Now().Add(patience))
-	if got := must(io.ReadAll(io.LimitReader(server, 5))); string(got) != "hello" {
+	if got := must.Value(io.ReadAll(io.LimitReader(server, 5))); string(got) != "hello" {
 		t.Errorf("received %q", got)
 	}
 }

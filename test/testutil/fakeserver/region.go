@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/test/testutil/testio"
+	"supercluster/test/testutil/testgrpc"
 )
 
 // Name is the name of the region.
@@ -168,15 +168,12 @@ type Server struct {
 // Serve starts a server that stops at the end of the test.
 func (r *Region) Serve(t testing.TB, options ...grpc.ServerOption) *Server {
 	t.Helper()
-	l := testio.Listen(t)
-	s, g := &Server{Address: l.Addr().String(), region: r}, grpc.NewServer(options...)
+	s, g := &Server{region: r}, grpc.NewServer(options...)
 	pb.RegisterSubscriptionServiceServer(g, s)
 	pb.RegisterSecretServiceServer(g, s)
 	pb.RegisterRegistryServiceServer(g, &r.Registry)
 	pb.RegisterTenantServiceServer(g, &r.Registry)
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = g.Serve(l) })
-	t.Cleanup(func() { g.Stop(); serving.Wait() })
+	s.Address = testgrpc.Serve(t, g).String()
 	return s
 }
 

@@ -25,6 +25,8 @@ import (
 	"github.com/letsencrypt/pebble/v2/va"
 	"github.com/letsencrypt/pebble/v2/wfe"
 	"go.uber.org/goleak"
+
+	"supercluster/test/testutil/must"
 )
 
 // The first path segments of Pebble's endpoints.
@@ -72,10 +74,10 @@ type CA struct {
 // Start runs a CA until the test ends. It sends HTTP-01 requests to a port of 127.0.0.1.
 func Start(t testing.TB, httpPort int, requireExternalAccount bool) *CA {
 	for name, value := range map[string]string{"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_VA_ALWAYS_VALID": "0", "PEBBLE_WFE_NONCEREJECT": "0", "PEBBLE_AUTHZREUSE": "0"} {
-		must(t, os.Setenv(name, value)) // t.Setenv would exclude parallel tests
+		must.NoError(t, os.Setenv(name, value)) // t.Setenv would exclude parallel tests
 	}
 	c := &CA{Roots: x509.NewCertPool(), DNS: startDNS(t), Store: db.NewMemoryStore(), requests: map[string]int{}, interceptors: map[string]Interceptor{}}
-	must(t, c.Store.AddExternalAccountKeyByID(KeyName, strings.NewReplacer("+", "-", "/", "_", "=", "").Replace(Secret)))
+	must.NoError(t, c.Store.AddExternalAccountKeyByID(KeyName, strings.NewReplacer("+", "-", "/", "_", "=", "").Replace(Secret)))
 	quiet := log.New(io.Discard, "", 0)
 	issuer := ca.New(quiet, c.Store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: 90 * 24 * 3600}})
 	front := wfe.New(quiet, c.Store, va.New(quiet, httpPort, httpPort, true, c.DNS.Address, c.Store), issuer, []string{"ca.example"}, true, requireExternalAccount, 0, 0)
@@ -88,13 +90,6 @@ func Start(t testing.TB, httpPort int, requireExternalAccount bool) *CA {
 	t.Cleanup(s.Close)
 	c.URL, c.PEM = s.URL+wfe.DirectoryPath, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
 	return c
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // ServeHTTP serves the API, for a test that needs it at another address than URL.

@@ -10,6 +10,8 @@ import (
 	"codeberg.org/miekg/dns"
 	"codeberg.org/miekg/dns/dnstest"
 	"codeberg.org/miekg/dns/dnsutil"
+
+	"supercluster/test/testutil/must"
 )
 
 const zone = "example."
@@ -27,7 +29,7 @@ type DNS struct {
 func startDNS(t testing.TB) *DNS {
 	d := &DNS{names: map[string]string{}}
 	stop, address, err := dnstest.TCPServer("127.0.0.1:0", func(s *dns.Server) { s.Handler = dns.HandlerFunc(d.serve) })
-	must(t, err)
+	must.NoError(t, err)
 	t.Cleanup(stop)
 	d.Address = address
 	return d

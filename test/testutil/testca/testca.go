@@ -18,6 +18,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"supercluster/test/testutil/must"
 )
 
 // Authority is a CA: its own certificate, and what it issues.
@@ -33,7 +35,7 @@ func Names(names ...string) Option {
 			if ip := net.ParseIP(name); ip != nil {
 				c.IPAddresses = append(c.IPAddresses, ip)
 			} else if strings.Contains(name, "://") {
-				c.URIs = append(c.URIs, must(url.Parse(name)))
+				c.URIs = append(c.URIs, must.Value(url.Parse(name)))
 			} else {
 				c.DNSNames = append(c.DNSNames, name)
 			}
@@ -75,7 +77,7 @@ func certificate(template *x509.Certificate, by *Authority, options []Option) tl
 	for _, change := range options {
 		change(template)
 	}
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	key := must.Value(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	if by == nil {
 		by = &Authority{tls.Certificate{Leaf: template, PrivateKey: key}}
 	}
@@ -85,24 +87,17 @@ func certificate(template *x509.Certificate, by *Authority, options []Option) tl
 
 // Sign makes a certificate as the template says, for any kind of key.
 func Sign(template, parent *x509.Certificate, public crypto.PublicKey, signer crypto.Signer) *x509.Certificate {
-	return must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, template, parent, public, signer))))
+	return must.Value(x509.ParseCertificate(must.Value(x509.CreateCertificate(rand.Reader, template, parent, public, signer))))
 }
 
 // Write writes PATH.pem and PATH.key.
 func Write(path string, c tls.Certificate) {
 	write(path+".pem", "CERTIFICATE", c.Certificate[0])
-	write(path+".key", "PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(c.PrivateKey)))
+	write(path+".key", "PRIVATE KEY", must.Value(x509.MarshalPKCS8PrivateKey(c.PrivateKey)))
 }
 
 func write(path, kind string, der []byte) {
 	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
 		panic(err)
 	}
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

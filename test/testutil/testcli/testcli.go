@@ -19,25 +19,19 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/procs"
 )
 
 // Main runs the tests with SUPERCLUSTER_BINARY on the PATH as "supercluster". A test that uses it must call need.Server.
 func Main(m *testing.M) {
 	if binary := os.Getenv("SUPERCLUSTER_BINARY"); binary != "" {
-		dir := must(os.MkdirTemp("", "supercluster-path-"))
+		dir := must.Value(os.MkdirTemp("", "supercluster-path-"))
 		defer os.RemoveAll(dir)
-		must(0, os.Symlink(must(filepath.Abs(binary)), filepath.Join(dir, "supercluster")))
-		must(0, os.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH")))
+		must.Value(0, os.Symlink(must.Value(filepath.Abs(binary)), filepath.Join(dir, "supercluster")))
+		must.Value(0, os.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH")))
 	}
 	m.Run()
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 // ExitInterrupted is the exit code of a command that was interrupted.

@@ -1,11 +1,15 @@
-// Package testgrpc connects tests to gRPC servers. It has no state. Call it on the goroutine of the test.
+// Package testgrpc runs and dials gRPC servers for tests. It has no state. Call its functions on the goroutine of the test.
 package testgrpc
 
 import (
+	"net"
+	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"supercluster/test/testutil/testio"
 )
 
 // Dial returns a connection without TLS, which is closed when the test ends.
@@ -17,4 +21,14 @@ func Dial(t testing.TB, address string, options ...grpc.DialOption) *grpc.Client
 	}
 	t.Cleanup(func() { conn.Close() })
 	return conn
+}
+
+// Serve runs a server on a free port of 127.0.0.1 until the test ends.
+func Serve(t testing.TB, server *grpc.Server) *net.TCPAddr {
+	t.Helper()
+	l := testio.Listen(t)
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(l) })
+	t.Cleanup(func() { server.Stop(); serving.Wait() })
+	return l.Addr().(*net.TCPAddr)
 }

@@ -10,7 +10,7 @@ import (
 	coltrace "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/grpc"
 
-	"supercluster/test/testutil/testio"
+	"supercluster/test/testutil/testgrpc"
 )
 
 // TraceCollector takes spans as an OTLP collector does and remembers which trace each belongs to.
@@ -56,11 +56,8 @@ func (c *TraceCollector) Joined(names ...string) bool {
 // CollectTraces runs a TraceCollector and gives its URL.
 func CollectTraces(t *testing.T) (*TraceCollector, string) {
 	t.Helper()
-	l := testio.Listen(t)
 	c := &TraceCollector{Traces: map[string][]string{}}
 	server := grpc.NewServer()
 	coltrace.RegisterTraceServiceServer(server, c)
-	go func() { _ = server.Serve(l) }()
-	t.Cleanup(server.Stop)
-	return c, "http://" + l.Addr().String()
+	return c, "http://" + testgrpc.Serve(t, server).String()
 }

@@ -3,7 +3,6 @@ package testxds
 import (
 	"context"
 	"net"
-	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -13,20 +12,15 @@ import (
 	xdsclient "google.golang.org/grpc/xds"
 
 	"supercluster/test/testutil/testgrpc"
-	"supercluster/test/testutil/testio"
 	"supercluster/xds/resources"
 )
 
 // GRPCBackend starts a gRPC server and returns its port.
 func GRPCBackend(t testing.TB) int {
 	t.Helper()
-	l := testio.Listen(t)
 	g := grpc.NewServer()
 	healthpb.RegisterHealthServer(g, health.NewServer())
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = g.Serve(l) })
-	t.Cleanup(func() { g.Stop(); serving.Wait() })
-	return l.Addr().(*net.TCPAddr).Port
+	return testgrpc.Serve(t, g).Port
 }
 
 // GRPCClient dials `xds:///name` with the bootstrap of this product.

@@ -8,6 +8,7 @@ import (
 
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/must"
 )
 
 func caching(authenticated bool) string {
@@ -119,7 +120,7 @@ func TestCache_IsBounded(t *testing.T) {
 	for range 40 {
 		res := route(s, caching(false), sending(scripted{Bytes: body}, -1))(get("/slow", ""))
 		t.Cleanup(res.Close)
-		if piece := must(res.Body.Next()); len(piece) == 0 || s.store.filling.Load() > maxFilling {
+		if piece := must.Value(res.Body.Next()); len(piece) == 0 || s.store.filling.Load() > maxFilling {
 			t.Fatalf("%d bytes were sent, and %d are reserved", len(piece), s.store.filling.Load())
 		}
 	}

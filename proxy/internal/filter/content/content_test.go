@@ -16,26 +16,20 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/must"
 	"supercluster/xds/envoyconf"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func newSet(allowed ...string) *Set {
-	return New(filter.Env{Paths: must(envoyconf.ParseAllowedPaths("paths", allowed)), Log: slog.New(slog.DiscardHandler)})
+	return New(filter.Env{Paths: must.Value(envoyconf.ParseAllowedPaths("paths", allowed)), Log: slog.New(slog.DiscardHandler)})
 }
 
 // route puts the filters of a BuiltinContent before a service. A filter between them removes some headers.
 func route(s *Set, config string, service filter.Next, removed ...string) filter.Next {
 	p := &pb.BuiltinPolicies{Content: &pb.BuiltinContent{}}
-	must(0, prototext.Unmarshal([]byte(config), p.GetContent()))
+	must.Value(0, prototext.Unmarshal([]byte(config), p.GetContent()))
 	remove := func(r *message.Request, next filter.Next) *message.Response {
 		for _, name := range removed {
 			r.Header.Del(name)
@@ -43,7 +37,7 @@ func route(s *Set, config string, service filter.Next, removed ...string) filter
 		return next(r)
 	}
 	var filters []filter.Filter
-	for _, f := range []filter.Filter{must(s.Errors(p, nil)), remove, must(s.Serve(p, nil))} {
+	for _, f := range []filter.Filter{must.Value(s.Errors(p, nil)), remove, must.Value(s.Serve(p, nil))} {
 		if f != nil {
 			filters = append(filters, f)
 		}
@@ -91,8 +85,8 @@ func expect(t *testing.T, serve filter.Next, r *message.Request, want string) {
 func tree(t *testing.T, names ...string) string {
 	dir := t.TempDir()
 	for _, name := range names {
-		must(0, os.MkdirAll(filepath.Dir(dir+"/"+name), 0o700))
-		must(0, os.WriteFile(dir+"/"+name, []byte(name), 0o600))
+		must.Value(0, os.MkdirAll(filepath.Dir(dir+"/"+name), 0o700))
+		must.Value(0, os.WriteFile(dir+"/"+name, []byte(name), 0o600))
 	}
 	return dir
 }

@@ -16,6 +16,7 @@ import (
 
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/must"
 )
 
 const notFound, forbidden = "404 not found", "403 forbidden"
@@ -27,9 +28,9 @@ func files(s *Set, root, settings, more string) filter.Next {
 // requireNoLeak fails a test that leaves files open.
 func requireNoLeak(t *testing.T) {
 	count := func() int {
-		dir := must(os.Open("/dev/fd"))
+		dir := must.Value(os.Open("/dev/fd"))
 		defer dir.Close()
-		return len(must(dir.Readdirnames(0)))
+		return len(must.Value(dir.Readdirnames(0)))
 	}
 	before, percent := count(), debug.SetGCPercent(-1) // the garbage collector would close them
 	t.Cleanup(func() {
@@ -47,9 +48,9 @@ func TestFiles_StayInTheAllowedDirectories(t *testing.T) {
 		"absolute": root + "/a", "across": "../../other/b", "out": "../../www-private", "key": dir + "/www-private/key", "chain": "key",
 		"loop": "loop", "dangling": "none", "device": os.DevNull, "d/index.html": "../key", "s.html": "key", "../../alias": "other",
 	} {
-		must(0, os.Symlink(target, filepath.Join(root, link)))
+		must.Value(0, os.Symlink(target, filepath.Join(root, link)))
 	}
-	must(0, syscall.Mkfifo(root+"/pipe", 0o600))
+	must.Value(0, syscall.Mkfifo(root+"/pipe", 0o600))
 	requireNoLeak(t)
 	s := newSet(dir+"/www", dir+"/alias", os.DevNull)
 	for want, paths := range map[string]string{
@@ -69,7 +70,7 @@ func TestFiles_StayInTheAllowedDirectories(t *testing.T) {
 		expect(t, route(s, fmt.Sprintf("error_pages{statuses:503 file:%q}", root+name), fail), get("/", ""), "503 original")
 	}
 	expect(t, files(newSet(), root, "", ""), get("/a", ""), forbidden)
-	must(0, must(openBelow(root, "a")).Close())
+	must.Value(0, must.Value(openBelow(root, "a")).Close())
 	if _, err := openBelow(root, "out/key"); err == nil {
 		t.Error("openBelow has left its directory")
 	}
@@ -86,13 +87,13 @@ func TestFiles_ReplacedDuringTheLookup(t *testing.T) {
 		for n := range 4000 {
 			switch n % 4 {
 			case 1:
-				must(0, os.Symlink("../secret", next))
+				must.Value(0, os.Symlink("../secret", next))
 			case 3:
-				must(0, syscall.Mkfifo(next, 0o600))
+				must.Value(0, syscall.Mkfifo(next, 0o600))
 			default:
-				must(0, os.Link(dir+"/www/a", next))
+				must.Value(0, os.Link(dir+"/www/a", next))
 			}
-			must(0, os.Rename(next, dir+"/www/b"))
+			must.Value(0, os.Rename(next, dir+"/www/b"))
 		}
 	})
 	for !done.Load() {
@@ -106,7 +107,7 @@ func TestFiles_RequireTheStoredSpelling(t *testing.T) {
 	dir, listing := tree(t, "private/index.html", "a.html", "я/a", "ю", "b"), tree(t, "private/index.html", "a.html", "я/a", "ю", "b")
 	for alias, name := range map[string]string{"Private": "private", "A.html": "a.html", "Я": "я", "я/A": "a", "Ю": "ю"} {
 		if err := os.Symlink(name, dir+"/"+alias); !errors.Is(err, os.ErrExist) { // the file system may itself ignore case
-			must(0, err)
+			must.Value(0, err)
 		}
 	}
 	requireNoLeak(t)
@@ -144,7 +145,7 @@ func TestFiles_GuardsAndSuffixes(t *testing.T) {
 func TestFiles_StreamWithConstantMemory(t *testing.T) {
 	const size, part = 5 << 30, 32 << 20
 	dir := tree(t, "large")
-	must(0, os.Truncate(dir+"/large", size))
+	must.Value(0, os.Truncate(dir+"/large", size))
 	serve := files(newSet(dir), dir, "", "")
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -159,7 +160,7 @@ func TestFiles_StreamWithConstantMemory(t *testing.T) {
 		t.Errorf("%d bytes were sent and %d allocated", total, after.TotalAlloc-before.TotalAlloc)
 	}
 	cut := serve(get("/large", ""))
-	must(0, os.Truncate(dir+"/large", 1))
+	must.Value(0, os.Truncate(dir+"/large", 1))
 	if got := read(cut); got != io.ErrUnexpectedEOF.Error() {
 		t.Errorf("a truncated file: %q", got)
 	}
@@ -169,7 +170,7 @@ func TestDisk_AbortEndsTheWait(t *testing.T) {
 	dir, r := tree(t, "a"), get("/a", "")
 	d := newSet(dir).disk
 	for range maxDiskCalls {
-		must(0, d.enter(r))
+		must.Value(0, d.enter(r))
 	}
 	go r.Abort(message.ErrClientGone)
 	if _, err := d.open(r, dir+"/a"); !errors.Is(err, message.ErrClientGone) {
