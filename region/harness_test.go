@@ -58,11 +58,7 @@ func newCluster(t testing.TB, names ...string) *cluster {
 // freeAddress is one that no connection is given before its node listens there.
 func freeAddress(t testing.TB) string {
 	t.Helper()
-	ports, err := procs.FreePorts(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprintf("127.0.0.1:%d", ports[0])
+	return fmt.Sprintf("127.0.0.1:%d", procs.FreePort(t))
 }
 
 // threeNodes starts a region of three and waits until all are ready.

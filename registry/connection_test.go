@@ -5,19 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/prototext"
-	"google.golang.org/protobuf/proto"
-
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 )
-
-func parsedText[M proto.Message](t *testing.T, m M, text string) M {
-	t.Helper()
-	if err := prototext.Unmarshal([]byte(text), m); err != nil {
-		t.Fatal(err)
-	}
-	return m
-}
 
 func TestConnections_Validation(t *testing.T) {
 	check := func(text string, err error, want string) {
@@ -37,7 +27,7 @@ func TestConnections_Validation(t *testing.T) {
 		`tls {sni: "a" names: "web:443"}`: "names[0]",
 	} {
 		for _, place := range []string{`backends {service: "a" connection {%s}}`, `service: "a" mirror {service: "b" connection {%s}}`} {
-			_, err := NormalRoute(parsedText(t, &pb.Route{}, fmt.Sprintf(`name: "a" hosts: "a" `+place, text)))
+			_, err := NormalRoute(testgrpc.FromText(t, &pb.Route{}, fmt.Sprintf(`name: "a" hosts: "a" `+place, text)))
 			check(text, err, want)
 		}
 	}
@@ -59,6 +49,6 @@ func TestConnections_Validation(t *testing.T) {
 		`protocol: LISTENER_PROTOCOL_UDP forward {backends {service: "a" connection {tls {sni: "a"}}}}`: "not valid for protocol udp",
 		`} backend_certificate: "a" listeners {name: "b" port: 2`:                                       "gateway.proxies",
 	} {
-		check(text, normalGateway(parsedText(t, &pb.Gateway{}, `listeners {name: "a" port: 1 `+text+`}`)), want)
+		check(text, normalGateway(testgrpc.FromText(t, &pb.Gateway{}, `listeners {name: "a" port: 1 `+text+`}`)), want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testgrpc"
 )
 
 func TestSettingsForIngresses_AreValidated(t *testing.T) {
@@ -58,7 +59,7 @@ func TestSettingsForIngresses_AreValidated(t *testing.T) {
 		{`consumer {name: "a" password_hash: "{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="}`, ""},
 		{`consumer {name: "a" password_hash: "{SHA}YQ=="}`, "not a valid"},
 	} {
-		_, _, err := PutResourceOp(newStore(t).view, parsedText(t, &pb.Resource{}, c[0]), Condition{}, Write{})
+		_, _, err := PutResourceOp(newStore(t).view, testgrpc.FromText(t, &pb.Resource{}, c[0]), Condition{}, Write{})
 		if c[1] == "" && err != nil || c[1] != "" && (err == nil || !strings.Contains(err.Error(), c[1])) {
 			t.Errorf("%s: got %v, want %q", c[0], err, c[1])
 		}

@@ -5,6 +5,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/test/testutil/testgrpc"
 )
 
 func TestAccess_SettingsAreValidated(t *testing.T) {
@@ -23,7 +24,7 @@ func TestAccess_SettingsAreValidated(t *testing.T) {
 		forService + `basic {user_set: "a:b"}`:                               false,
 		forService + `external {service: "gate" drop_credentials: true}`:     false,
 	} {
-		_, _, err := PutResourceOp(newStore(t).view, parsedText(t, &pb.Resource{}, `access {name: "p" `+text+`}`), Condition{}, Write{})
+		_, _, err := PutResourceOp(newStore(t).view, testgrpc.FromText(t, &pb.Resource{}, `access {name: "p" `+text+`}`), Condition{}, Write{})
 		if accepted && err != nil || !accepted && !fault.Is(err, fault.Invalid) {
 			t.Errorf("%s: got %v", text, err)
 		}

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry/acmespec"
 	"supercluster/secrets/envelope"
+	"supercluster/test/testutil/testgrpc"
 )
 
 const acmeSecret = "c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0"
@@ -20,9 +20,7 @@ const acmeSecret = "c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0"
 // acmeDocument returns a valid certificate with further fields in the text format.
 func acmeDocument(t *testing.T, more string) *pb.Resource {
 	m, extra := &pb.TLSCertificate{Name: "shop", Acme: &pb.ACME{Hosts: []string{"shop.example"}, AcceptTerms: true, Directory: "https://ca.example"}}, &pb.TLSCertificate{}
-	if err := prototext.Unmarshal([]byte(more), extra); err != nil {
-		t.Fatal(err)
-	}
+	testgrpc.FromText(t, extra, more)
 	proto.Merge(m, extra)
 	return ResourceOf(record.KindCertificate, m)
 }

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testgrpc"
 )
 
 // withHidden adds a value in one of the reserved fields that upgrade/normalize opens.
@@ -50,9 +51,9 @@ func inOldForm(t *testing.T, plain proto.Message) proto.Message {
 
 func TestOldForms_AreReadEverywhereAndNeverWritten(t *testing.T) {
 	for kind, given := range map[record.Kind]proto.Message{
-		record.KindRoute:   parsedText(t, &pb.Route{}, `name: "a" hosts: "a.example" service: "web" priority: 1`),
-		record.KindGateway: parsedText(t, &pb.Gateway{}, `name: "a" listeners {name: "admin" port: 81 allow_clients: "10.0.0.0/8"}`),
-		record.KindAccess:  parsedText(t, &pb.Access{}, `name: "a" target {kind: TARGET_KIND_NAMESPACE} deny {clients: "192.0.2.0/24"}`),
+		record.KindRoute:   testgrpc.FromText(t, &pb.Route{}, `name: "a" hosts: "a.example" service: "web" priority: 1`),
+		record.KindGateway: testgrpc.FromText(t, &pb.Gateway{}, `name: "a" listeners {name: "admin" port: 81 allow_clients: "10.0.0.0/8"}`),
+		record.KindAccess:  testgrpc.FromText(t, &pb.Access{}, `name: "a" target {kind: TARGET_KIND_NAMESPACE} deny {clients: "192.0.2.0/24"}`),
 	} {
 		s := newStore(t)
 		op, plain, err := PutResourceOp(s.view, ResourceOf(kind, given), Condition{}, Write{})

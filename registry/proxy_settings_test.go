@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 )
 
 func TestProxySettings_AreValidated(t *testing.T) {
@@ -34,12 +35,12 @@ func TestProxySettings_AreValidated(t *testing.T) {
 		cases[route(`upgrades: "`+protocol+`"`)] = "avoid routes"
 	}
 	for text, want := range cases {
-		_, _, err := PutResourceOp(newStore(t).view, parsedText(t, &pb.Resource{}, text), Condition{}, Write{})
+		_, _, err := PutResourceOp(newStore(t).view, testgrpc.FromText(t, &pb.Resource{}, text), Condition{}, Write{})
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
 	}
-	stored, err := NormalRoute(parsedText(t, &pb.Resource{}, route(`upgrades: ["tcp", "SPDY/3.1", "TCP"]`)).GetRoute())
+	stored, err := NormalRoute(testgrpc.FromText(t, &pb.Resource{}, route(`upgrades: ["tcp", "SPDY/3.1", "TCP"]`)).GetRoute())
 	if got := strings.Join(stored.GetUpgrades(), " "); err != nil || got != "spdy/3.1 tcp" {
 		t.Errorf("stored %q, %v", got, err)
 	}

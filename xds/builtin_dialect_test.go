@@ -8,6 +8,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -68,7 +69,7 @@ func TestBuiltinDialect_ClosesAndNamesWhatItLacks(t *testing.T) {
 
 func TestBuiltinDialect_ChangedListenerSendsNoHosts(t *testing.T) {
 	d := settledBuiltin(t, shop(t))
-	traced := testxds.FromText(t, &pb.Resource{}, `telemetry {name: "x" target {kind: TARGET_KIND_NAMESPACE} tracing {service: "web"}}`)
+	traced := testgrpc.FromText(t, &pb.Resource{}, `telemetry {name: "x" target {kind: TARGET_KIND_NAMESPACE} tracing {service: "web"}}`)
 	if got := d.previewed([]*driver{d}, traced); !strings.Contains(got, "listener 127.0.0.1:10000") {
 		t.Errorf("preview: %s", got)
 	}

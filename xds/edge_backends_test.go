@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/ir"
@@ -41,12 +42,12 @@ func TestBackendWarnings(t *testing.T) {
 	r.Define(t, service)
 	r.Register(t, "db", 1, testxds.AtSocket("/run/db.sock"))
 	r.Gateway(t,
-		testxds.FromText(t, &pb.GatewayListener{}, `name: "packets" port: 53 protocol: LISTENER_PROTOCOL_UDP forward {service: "db"}`),
-		testxds.FromText(t, &pb.GatewayListener{},
+		testgrpc.FromText(t, &pb.GatewayListener{}, `name: "packets" port: 53 protocol: LISTENER_PROTOCOL_UDP forward {service: "db"}`),
+		testgrpc.FromText(t, &pb.GatewayListener{},
 			`name: "local" address: "unix:/run/in.sock" protocol: LISTENER_PROTOCOL_TCP forward {service: "db"}`))
-	check := testxds.FromText(t, &pb.Resilience{}, `proxy_check {type: CHECK_TYPE_GRPC port: "api"}`)
+	check := testgrpc.FromText(t, &pb.Resilience{}, `proxy_check {type: CHECK_TYPE_GRPC port: "api"}`)
 	r.Resilient(t, "db", check)
-	access := testxds.FromText(t, &pb.Access{}, `name: "all" target {kind: TARGET_KIND_NAMESPACE} deny {paths: "/admin"}`)
+	access := testgrpc.FromText(t, &pb.Access{}, `name: "all" target {kind: TARGET_KIND_NAMESPACE} deny {paths: "/admin"}`)
 	r.Policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: access}})
 	v := r.View()
 	got := strings.Join(slices.Concat(ir.BackendWarnings(v, service), ir.BackendWarnings(v, check), ir.GapWarnings(v, access)), "\n")

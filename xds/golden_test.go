@@ -93,7 +93,8 @@ func (s *oneOfEach) ask(t *testing.T) {
 	t.Helper()
 	g := grpc.NewServer()
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(g, s)
-	bootstrap, err := resources.GRPCBootstrap(resources.GRPCBootstrapOptions{ID: "golden", Servers: []string{testgrpc.Serve(t, g).String()}, Region: "dc1"})
+	address := testgrpc.Serve(t, g).String()
+	bootstrap, err := resources.GRPCBootstrap(resources.GRPCBootstrapOptions{ID: "golden", Servers: []string{address}, Region: "dc1"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -181,8 +181,8 @@ func TestSidecar_AdoptionFailsNoRequest(t *testing.T) {
 	m, one, two := newMeshRig(t, func(c *Config) { c.Limits.Join = time.Hour }), testxds.RunCountingApp(t), testxds.RunCountingApp(t)
 	m.r.Register(t, "db", one.Port)
 	options := resources.EnvoyBootstrapOptions{Service: "db", Instance: fmt.Sprint(one.Port)}
-	web := m.launchSidecar(resources.EnvoyBootstrapOptions{Service: "web", Listen: localAddress(testxds.FreePort(t))})
-	sidecar, port := m.launchSidecar(options), testxds.FreePort(t)
+	web := m.launchSidecar(resources.EnvoyBootstrapOptions{Service: "web", Listen: localAddress(procs.FreePort(t))})
+	sidecar, port := m.launchSidecar(options), procs.FreePort(t)
 	web.AwaitStatus("db", "/", http.StatusOK)
 	wait.For(t, patience, "the sidecar waits for its port", testxds.Warns(m, "has no sidecar port"))
 	load := web.Press("db", "/", 2)
@@ -236,7 +236,7 @@ func TestSidecar_AdoptionFailsNoRequest(t *testing.T) {
 
 	m.r.Deregister(t, "db", two.Port)
 	grows("one instance is left", &one.Mutual)
-	open(testxds.FreePort(t))
+	open(procs.FreePort(t))
 	grows("the sidecar port changes", &one.Mutual)
 	m.r.Register(t, "db", one.Port)
 	grows("the only instance loses its sidecar", &one.Plain)

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds/resources"
@@ -85,7 +86,7 @@ func TestEnvoy_Reconnects(t *testing.T) { testReconnects(t) }
 func testReconnects(t *testing.T) {
 	testxds.EnvoyBinary(t)
 	r, ca, tap, app := newRegistry(t), testxds.NewCA(t, testxds.TrustDomain, "dc1"), &wiretap{}, testxds.MeshApp(t)
-	r.Register(t, "web", app, withSidecarPort(testxds.FreePort(t)))
+	r.Register(t, "web", app, withSidecarPort(procs.FreePort(t)))
 	cfg := testConfig(t, r)
 	cfg.Authority, cfg.Limits.Join = ca, time.Nanosecond
 	first := startWith(t, cfg, tap.option())
@@ -142,7 +143,7 @@ func TestEnvoy_ReconnectsWithAWorkingSet(t *testing.T) {
 	cfg.Authority, cfg.Synced = d.ca, d.isClosed
 	other := startWith(t, cfg, tap.option())
 	e := d.launchSidecar(resources.EnvoyBootstrapOptions{
-		Service: "caller", Uses: []string{"declared"}, Listen: localAddress(testxds.FreePort(t)), Servers: []string{other.address},
+		Service: "caller", Uses: []string{"declared"}, Listen: localAddress(procs.FreePort(t)), Servers: []string{other.address},
 	}, "--concurrency", "2")
 	e.HTTP.Timeout = 2 * time.Minute
 	e.AwaitStatus("declared", "/", 200)

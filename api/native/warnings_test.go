@@ -6,20 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/prototext"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/test/testutil/memregion"
+	"supercluster/test/testutil/testgrpc"
 )
 
 func parsedResource(t *testing.T, text string) *pb.Resource {
 	t.Helper()
-	r := &pb.Resource{}
-	if err := prototext.Unmarshal([]byte(text), r); err != nil {
-		t.Fatal(err)
-	}
-	return r
+	return testgrpc.FromText(t, &pb.Resource{}, text)
 }
 
 func TestWarnOfItems_StopsWithItsContext(t *testing.T) {

@@ -6,21 +6,19 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testoidc"
 )
 
 func issuerWith(t *testing.T, fields string) *pb.Issuer {
 	i, more := &pb.Issuer{Name: "corp", Url: issuerURL, Audiences: []string{"app"}}, &pb.Issuer{}
-	if err := prototext.Unmarshal([]byte(fields), more); err != nil {
-		t.Fatal(err)
-	}
+	testgrpc.FromText(t, more, fields)
 	proto.Merge(i, more)
 	return i
 }

@@ -34,7 +34,7 @@ func newSite(t *testing.T) *site {
 }
 
 func (s *site) write(name string, docs ...string) {
-	write(s.T, filepath.Join(s.Paths[0], name), documents(docs...))
+	testio.WriteFile(s.T, filepath.Join(s.Paths[0], name), documents(docs...))
 }
 
 func (s *site) start() *Region {

@@ -22,16 +22,10 @@ import (
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 	"supercluster/region/record"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testnode"
 	"supercluster/test/testutil/wait"
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // scene is a region of one node with a schedule into a folder.
 type scene struct {
@@ -49,9 +43,9 @@ func newScene(t *testing.T, every, changes time.Duration) *scene {
 	}
 	t.Parallel()
 	s := &scene{T: t, dir: t.TempDir()}
-	s.archive = must(archive.Open(s.dir, archive.Access{}))
+	s.archive = must.Value(archive.Open(s.dir, archive.Access{}))
 	s.region = testnode.Start(t, region.Config{Region: "eu"}).Region
-	s.runner = must(New(Config{
+	s.runner = must.Value(New(Config{
 		Region: s.region, Node: "n1", Check: region.CheckBackup, Made: func(time.Time, uint64, time.Duration) {}, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{},
 	}))
 	s.stop = testnode.Run(t, s.runner.Run)
@@ -62,7 +56,7 @@ func newScene(t *testing.T, every, changes time.Duration) *scene {
 // schedule writes the schedule, and waits until a worker for it has a backup.
 func (s *scene) schedule(every, changes time.Duration, recipients ...string) {
 	want := &pb.BackupSchedule{Name: "main", To: s.dir, Every: durationpb.New(every), ChangesEvery: durationpb.New(changes), Keep: 2, Recipients: recipients}
-	value := must(proto.Marshal(want))
+	value := must.Value(proto.Marshal(want))
 	s.await("the feature level", func() bool {
 		_, err := s.put(record.Key{Kind: record.KindBackupSchedule, Scope: record.ScopeRegion, Name: "main"}, value)
 		return err == nil
@@ -80,7 +74,8 @@ func (s *scene) put(k record.Key, value []byte) (record.Result, error) {
 }
 
 func (s *scene) write(size int) uint64 {
-	return must(s.put(record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindConfig, Name: "x"}, make([]byte, size))).Revision
+	key := record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindConfig, Name: "x"}
+	return must.Value(s.put(key, make([]byte, size))).Revision
 }
 
 func (s *scene) state() string {
@@ -97,7 +92,7 @@ func (s *scene) await(what string, ok func() bool) {
 	}
 }
 
-func (s *scene) files() []archive.File { return must(s.archive.List(s.Context())) }
+func (s *scene) files() []archive.File { return must.Value(s.archive.List(s.Context())) }
 
 func (s *scene) restorable(revision uint64) (span archive.Span) {
 	s.Helper()
@@ -115,7 +110,7 @@ func TestSchedule_KeepsSoMany(t *testing.T) {
 	otherSchedule, otherRegion := first, first
 	otherSchedule.Schedule, otherRegion.RegionID = "other", "00000000"
 	for _, f := range []archive.File{otherSchedule, otherRegion} {
-		must(0, os.WriteFile(s.dir+"/"+f.Name(), nil, 0o600))
+		must.Value(0, os.WriteFile(s.dir+"/"+f.Name(), nil, 0o600))
 	}
 	s.await("two backups, and those of others", func() bool {
 		s.write(1)
@@ -127,7 +122,7 @@ func TestSchedule_KeepsSoMany(t *testing.T) {
 func TestSchedule_LostFile(t *testing.T) {
 	s := newScene(t, time.Hour, tick)
 	lost := s.restorable(s.write(1)).End()
-	must(0, s.archive.Remove(t.Context(), lost))
+	must.Value(0, s.archive.Remove(t.Context(), lost))
 	if span := s.restorable(s.write(1)); lost.Full() || span.End().Chain == lost.Chain {
 		t.Errorf("after the loss of %+v: %+v", lost, span)
 	}
@@ -137,10 +132,10 @@ func TestSchedule_LostFile(t *testing.T) {
 func TestVerify_FindsALossBeforeTheNextAudit(t *testing.T) {
 	s := newScene(t, time.Hour, time.Hour)
 	lost := s.files()[0]
-	must(0, s.archive.Remove(t.Context(), lost))
+	must.Value(0, s.archive.Remove(t.Context(), lost))
 	verifying := func(request string) bool {
 		status := &pb.ListScheduleStatusResponse{}
-		must(0, proto.Unmarshal(must(s.runner.HandleStatus(t.Context(), "n1", []byte(request))), status))
+		must.Value(0, proto.Unmarshal(must.Value(s.runner.HandleStatus(t.Context(), "n1", []byte(request))), status))
 		return status.GetSchedules()[0].GetVerifying()
 	}
 	verifying(verifyRequest)
@@ -154,13 +149,13 @@ func TestSchedule_Outage(t *testing.T) {
 	s := newScene(t, time.Hour, tick)
 	chain := s.files()[0].Chain
 	for _, writes := range []int{1, tailBytes>>20 + 1} {
-		must(0, os.Rename(s.dir, s.dir+"-away"))
+		must.Value(0, os.Rename(s.dir, s.dir+"-away"))
 		last := s.write(1)
 		s.await("the failure", func() bool { return s.state() == "failing" })
 		for range writes {
 			last = s.write(1 << 20)
 		}
-		must(0, os.Rename(s.dir+"-away", s.dir))
+		must.Value(0, os.Rename(s.dir+"-away", s.dir))
 		if end := s.restorable(last).End(); (end.Chain == chain) != (writes == 1) {
 			t.Errorf("after %d MiB: chain %s, before %s", writes, end.Chain, chain)
 		}
@@ -194,7 +189,7 @@ func TestSchedule_ResumesWithoutAHole(t *testing.T) {
 	s.await("the changes", func() bool { return w.now().covered.After(w.now().began) })
 	between := s.write(1)
 	s.write(1)
-	must(0, w.addFull(t.Context(), s.archive))
+	must.Value(0, w.addFull(t.Context(), s.archive))
 	s.schedule(time.Hour, tick)
 	s.restorable(s.write(1))
 	if _, err := archive.Plan(s.files(), backup.Moment{Revision: between}); err != nil {
@@ -205,7 +200,7 @@ func TestSchedule_ResumesWithoutAHole(t *testing.T) {
 func TestSchedule_OtherRecipientsBeginAChain(t *testing.T) {
 	s := newScene(t, time.Hour, tick)
 	s.restorable(s.write(1))
-	s.schedule(time.Hour, tick, must(age.GenerateX25519Identity()).Recipient().String())
+	s.schedule(time.Hour, tick, must.Value(age.GenerateX25519Identity()).Recipient().String())
 	if span := s.restorable(s.write(1)); !span.Files[0].Encrypted || !span.End().Encrypted {
 		t.Errorf("%+v", span)
 	}
@@ -221,7 +216,7 @@ func TestSchedule_FullBackupsOnly(t *testing.T) {
 	}
 	ahead := files[0]
 	ahead.Revision += 100
-	must(0, os.Rename(s.dir+"/"+files[0].Name(), s.dir+"/"+ahead.Name()))
+	must.Value(0, os.Rename(s.dir+"/"+files[0].Name(), s.dir+"/"+ahead.Name()))
 	s.schedule(time.Hour, 0)
 	if newest := s.restorable(0).End(); newest == ahead {
 		t.Errorf("a restore would bring back %+v", newest)

@@ -7,9 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/prototext"
-
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 )
 
 func TestCheck(t *testing.T) {
@@ -42,9 +41,7 @@ func TestCheck(t *testing.T) {
 		`dns {names {name: "a.b"} interval {nanos: 1}}`:       "below the minimum",
 	} {
 		m := &pb.Discovery{}
-		if err := prototext.Unmarshal([]byte(text), m); err != nil {
-			t.Fatal(err)
-		}
+		testgrpc.FromText(t, m, text)
 		err := Check(m)
 		if got := fmt.Sprint(err); (err == nil) != (want == "") || !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
 			t.Errorf("%s: got %v, want %q", text, err, want)

@@ -5,7 +5,8 @@ import (
 	"testing"
 
 	"buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
-	"google.golang.org/protobuf/encoding/prototext"
+
+	"supercluster/test/testutil/testgrpc"
 )
 
 func TestParseComment(t *testing.T) {
@@ -37,9 +38,7 @@ func TestComment_Check(t *testing.T) {
 		{"A body.\nLimit: at most 1 MiB.", "string {max_bytes: 4096}", "at most 4096"},
 	} {
 		rules := &validate.FieldRules{}
-		if err := prototext.Unmarshal([]byte(c.rules), rules); err != nil {
-			t.Fatal(err)
-		}
+		testgrpc.FromText(t, rules, c.rules)
 		err := parseComment(c.comment).check(rules)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%q with {%s}: got %v, want %q", c.comment, c.rules, err, c.want)

@@ -4,17 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/prototext"
-
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 )
 
 func limitFrom(t *testing.T, name, text string) *pb.Resource {
 	t.Helper()
-	m := &pb.Limit{}
-	if err := prototext.Unmarshal([]byte(text), m); err != nil {
-		t.Fatal(err)
-	}
+	m := testgrpc.FromText(t, &pb.Limit{}, text)
 	m.Name, m.Target = name, &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}
 	return &pb.Resource{Value: &pb.Resource_Limit{Limit: m}}
 }

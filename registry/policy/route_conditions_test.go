@@ -5,19 +5,17 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 )
 
 // checkText normalizes a message in text format. want is a part of the error, or empty for a valid
 // message, which a second pass must leave unchanged.
 func checkText[M proto.Message](t *testing.T, m M, text, want string, normalize func(M) error) M {
 	t.Helper()
-	if err := prototext.Unmarshal([]byte(text), m); err != nil {
-		t.Fatal(err)
-	}
+	testgrpc.FromText(t, m, text)
 	err := normalize(m)
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 		t.Errorf("%s: %v, want %q", text, err, want)

@@ -5,18 +5,16 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 )
 
 func rotating(t *testing.T, settings string) *pb.Secret {
 	t.Helper()
 	m := &pb.Secret{Name: "self", Rotation: &pb.SecretRotation{}}
-	if err := prototext.Unmarshal([]byte(settings), m.GetRotation()); err != nil {
-		t.Fatal(err)
-	}
+	testgrpc.FromText(t, m.GetRotation(), settings)
 	return m
 }
 

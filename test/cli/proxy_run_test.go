@@ -73,11 +73,7 @@ func (r *sidecarRig) instance(t *testing.T, service, id string, handler http.Han
 
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	ports, err := procs.FreePorts(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprint("127.0.0.1:", ports[0])
+	return fmt.Sprint("127.0.0.1:", procs.FreePort(t))
 }
 
 func awaitProxies(t *testing.T, what string, done func() bool, running ...*procs.Process) {

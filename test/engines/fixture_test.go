@@ -13,6 +13,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds"
@@ -27,7 +29,7 @@ var (
 	check           = testxds.Check
 	envoyBinary     = testxds.EnvoyBinary
 	envoyOptions    = testxds.EnvoyOptions
-	freePort        = testxds.FreePort
+	freePort        = procs.FreePort
 	handler         = testxds.Handler
 	localAddress    = testxds.LocalAddress
 	requireNoNacks  = testxds.RequireNoNacks
@@ -39,7 +41,7 @@ var (
 
 func fromText[M proto.Message](t *testing.T, m M, text string) M {
 	t.Helper()
-	return testxds.FromText(t, m, text)
+	return testgrpc.FromText(t, m, text)
 }
 
 func TestMain(m *testing.M) {

@@ -14,11 +14,11 @@ import (
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/limits"
 	"supercluster/registry/access"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds"
 	"supercluster/xds/resources"
@@ -78,10 +78,7 @@ const (
 // limit writes a policy. One without a target is for a new route to web, with its name as prefix.
 func (r *registryOf) limit(t *testing.T, name, text string) {
 	t.Helper()
-	m := &pb.Limit{}
-	if err := prototext.Unmarshal([]byte(text), m); err != nil {
-		t.Fatal(err)
-	}
+	m := testgrpc.FromText(t, &pb.Limit{}, text)
 	if m.Name = name; m.GetTarget() == nil {
 		m.Target = &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE, Name: name}
 		r.Routing(t, name, &pb.Route{Prefix: "/" + name, Service: "web"})

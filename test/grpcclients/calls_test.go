@@ -211,7 +211,7 @@ func startClient(t *testing.T, language, bootstrap string) caller {
 
 // sidecar starts an Envoy, and returns a caller that sends each target to it as the authority.
 func (m mesh) sidecar() caller {
-	listen := testxds.LocalAddress(testxds.FreePort(m.t))
+	listen := testxds.LocalAddress(procs.FreePort(m.t))
 	args := []string{"proxy", "bootstrap", "envoy-" + m.namespace, "--role", "sidecar", "--services", "all", "--listen", listen}
 	bootstrap := m.run(slices.Concat(args, m.proxyFlags, []string{"-n", m.namespace})...)
 	procs.RunEnvoy(m.t, testxds.EnvoyBinary(m.t), bootstrap)

@@ -103,11 +103,7 @@ func (r meshRegion) envoy(format string, args ...any) (kill func()) {
 
 func (r meshRegion) port() int {
 	r.t.Helper()
-	ports, err := procs.FreePorts(1)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return ports[0]
+	return procs.FreePort(r.t)
 }
 
 // meshInstance is an application with a sidecar.

@@ -132,7 +132,8 @@ func testWebhookCommands(c webhookCLI, server string) {
 
 func testWebhookSecrets(c webhookCLI, server string) {
 	r := testreceiver.Start(c.T)
-	watch, err := pb.NewWatchServiceClient(testgrpc.Dial(c.T, server)).Watch(c.Context(), &pb.WatchRequest{Kind: pb.Kind_KIND_WEBHOOK, Prefix: "keys", FromRevision: 1})
+	watches := pb.NewWatchServiceClient(testgrpc.Dial(c.T, server))
+	watch, err := watches.Watch(c.Context(), &pb.WatchRequest{Kind: pb.Kind_KIND_WEBHOOK, Prefix: "keys", FromRevision: 1})
 	if err != nil {
 		c.Fatal(err)
 	}

@@ -5,12 +5,12 @@ import (
 	"encoding/hex"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/test/testutil/testgrpc"
 )
 
 // golden has messages, and the bytes that the code of release 0.5.0 stores for them.
@@ -93,9 +93,7 @@ func TestMessage_OpensTheStoredFormsOfThePreviousRelease(t *testing.T) {
 	bytesOf := must[[]byte](t)
 	for _, g := range golden {
 		want, stored := proto.Clone(g.empty), bytesOf(hex.DecodeString(g.stored))
-		if err := prototext.Unmarshal([]byte(g.plain), want); err != nil {
-			t.Fatal(err)
-		}
+		testgrpc.FromText(t, want, g.plain)
 		plain := bytesOf(proto.Marshal(want))
 		for _, value := range [][]byte{stored, plain} {
 			if got := decode(g.kind, value); !proto.Equal(got, want) {

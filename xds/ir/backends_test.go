@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/xds/merging"
 )
 
@@ -24,9 +24,7 @@ func TestProxyCheck_OnTheGatewayOfAnotherTenant(t *testing.T) {
 func TestProxyCheck_Merges(t *testing.T) {
 	parse := func(text string) *pb.Resilience {
 		m := &pb.Resilience{}
-		if err := prototext.Unmarshal([]byte("proxy_check {"+strings.ReplaceAll(text, "type: ", "type: CHECK_TYPE_")+"}"), m); err != nil {
-			t.Fatal(err)
-		}
+		testgrpc.FromText(t, m, "proxy_check {"+strings.ReplaceAll(text, "type: ", "type: CHECK_TYPE_")+"}")
 		return m
 	}
 	for special, want := range map[string]string{

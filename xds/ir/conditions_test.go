@@ -5,21 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/xds/internal/callmatch"
 	"supercluster/xds/merging"
 )
-
-func parsedText[M proto.Message](t *testing.T, m M, text string) M {
-	t.Helper()
-	if err := prototext.Unmarshal([]byte(text), m); err != nil {
-		t.Fatal(err)
-	}
-	return m
-}
 
 func TestWarnings_OfPrioritiesAndListeners(t *testing.T) {
 	for _, tt := range []struct{ route, other, want string }{
@@ -42,9 +34,9 @@ func TestWarnings_OfPrioritiesAndListeners(t *testing.T) {
 		{`redirect {url: "https://b/$$x${uri}"}`, "", ""},
 		{`redirect {host: "b" regex: "/(.*)" substitution: "/$1"}`, "", "write `\\1`"},
 	} {
-		routes := []*pb.Route{parsedText(t, &pb.Route{}, tt.route)}
+		routes := []*pb.Route{testgrpc.FromText(t, &pb.Route{}, tt.route)}
 		if tt.other != "" {
-			routes = append(routes, parsedText(t, &pb.Route{}, tt.other))
+			routes = append(routes, testgrpc.FromText(t, &pb.Route{}, tt.other))
 		}
 		if got := warningsAbout(t, routes...); !strings.Contains(got, tt.want) || (tt.want == "") != (got == "") {
 			t.Errorf("%s beside %s: %q, want %q", tt.route, tt.other, got, tt.want)
@@ -81,7 +73,7 @@ func TestConditions_RefuseGRPCCallsOnlyIfTheyCanBeTrue(t *testing.T) {
 		pattern(":path", "/a([?].*)?|/b[?]"):                      true,
 		pattern("x-key-bin", "a.*"):                               true,
 	} {
-		if got := callmatch.Used(parsedText(t, &pb.Route{}, `answer {status: 403} match {`+match+`}`)); got != want {
+		if got := callmatch.Used(testgrpc.FromText(t, &pb.Route{}, `answer {status: 403} match {`+match+`}`)); got != want {
 			t.Errorf("%s: refuses calls: %t, want %t", match, got, want)
 		}
 	}
@@ -97,7 +89,7 @@ func TestConditions_OfSidecarsAndGRPCClients(t *testing.T) {
 		`match {except {clients: "::1"}}`:        {false, false},
 		`listeners: "a"`:                         {false, false},
 	} {
-		r := parsedText(t, &pb.Route{Name: "r"}, text)
+		r := testgrpc.FromText(t, &pb.Route{Name: "r"}, text)
 		m := &Mesh{namespaces: map[string]*namespace{"default": {hosts: map[string]*hostRules{"*": {routes: wantedRoutes(r)}}}}}
 		h, _ := m.Host(RoleSidecar, "default", "*")
 		if got := [2]bool{len(h.Routes) > 0, callmatch.Used(r)}; got != want {
@@ -108,7 +100,7 @@ func TestConditions_OfSidecarsAndGRPCClients(t *testing.T) {
 
 // An exception is a regular expression, so /admin;.css must not avoid a limit.
 func TestSpellings_OfAnException(t *testing.T) {
-	limited := wantedRoutes(parsedText(t, &pb.Route{}, `name: "a" service: "web" prefix: "/app" match {except {paths: ".*\\.css"}}`))[0]
+	limited := wantedRoutes(testgrpc.FromText(t, &pb.Route{}, `name: "a" service: "web" prefix: "/app" match {except {paths: ".*\\.css"}}`))[0]
 	limited.Policies.Limit = &pb.LimitLevels{Levels: []*pb.Limit{{Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE}}}}
 	h := Host{Routes: append([]Route{limited}, wantedRoutes(&pb.Route{Name: "b", Service: "web"})...)}
 	for path, want := range map[string]bool{"/app/admin;.css": true, "/app/a.css": false, "/other;a": false} {
@@ -119,12 +111,12 @@ func TestSpellings_OfAnException(t *testing.T) {
 }
 
 func TestMerge_HeaderTemplates(t *testing.T) {
-	general := parsedText(t, &pb.HeaderChange{}, `
+	general := testgrpc.FromText(t, &pb.HeaderChange{}, `
 		set {key: "a" value: "1"} set_template [{key: "b" value: "1"}, {key: "c" value: "1"}] add_template {key: "d" value: "1"} skip_errors: ["a", "c"]
 		replace [{name: "location" find: "general"}, {name: "b" find: "general"}]`)
-	special := parsedText(t, &pb.HeaderChange{}, `
+	special := testgrpc.FromText(t, &pb.HeaderChange{}, `
 		set_template {key: "a" value: "2"} remove: "b" add {key: "d" value: "2"} replace {name: "location" find: "special"}`)
-	want := parsedText(t, &pb.HeaderChange{}, `
+	want := testgrpc.FromText(t, &pb.HeaderChange{}, `
 		set_template [{key: "a" value: "2"}, {key: "c" value: "1"}] remove: "b" add {key: "d" value: "2"} skip_errors: "c"
 		replace [{name: "location" find: "special"}, {name: "location" find: "general"}]`)
 	if merging.OverridePart(general.ProtoReflect(), special.ProtoReflect()); !proto.Equal(general, want) {

@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/valid"
+	"supercluster/test/testutil/testgrpc"
 )
 
 type generator struct{ *rand.Rand }
@@ -112,9 +112,7 @@ func TestClientsReadBackWhatTheyWrote(t *testing.T) {
 func wantMessage[M proto.Message](t *testing.T, got M, text string) {
 	t.Helper()
 	want := proto.CloneOf(got)
-	if err := prototext.Unmarshal([]byte(text), want); err != nil {
-		t.Fatal(err)
-	}
+	testgrpc.FromText(t, want, text)
 	if !proto.Equal(got, want) {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}

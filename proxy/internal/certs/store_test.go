@@ -21,17 +21,11 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"supercluster/test/testutil/bubble"
+	"supercluster/test/testutil/must"
 	"supercluster/test/testutil/testca"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func file(path string) *corev3.DataSource {
 	return &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: path}}
@@ -49,11 +43,11 @@ func TestPut_KeepsThePreviousSecret(t *testing.T) {
 	s, ca := NewStore(), testca.New()
 	good := ca.Issue()
 	der, err := x509.MarshalPKCS8PrivateKey(good.PrivateKey)
-	must(t, err)
+	must.NoError(t, err)
 	chain, key := inline("CERTIFICATE", good.Leaf.Raw), inline("PRIVATE KEY", der)
-	must(t, s.Put(pairSecret(chain, key)))
+	must.NoError(t, s.Put(pairSecret(chain, key)))
 	pipe := filepath.Join(t.TempDir(), "pipe")
-	must(t, syscall.Mkfifo(pipe, 0o600))
+	must.NoError(t, syscall.Mkfifo(pipe, 0o600))
 	password := pairSecret(chain, key)
 	password.GetTlsCertificate().Password = key
 	for name, bad := range map[string]*tlsv3.Secret{
@@ -90,9 +84,9 @@ func TestRun_FollowsFiles(t *testing.T) {
 		testca.Write(path, first)
 		expect(first)
 		testca.Write(path+"2", second)
-		must(t, os.Rename(path+"2.pem", path+".pem"))
+		must.NoError(t, os.Rename(path+"2.pem", path+".pem"))
 		expect(first)
-		must(t, os.Rename(path+"2.key", path+".key"))
+		must.NoError(t, os.Rename(path+"2.key", path+".key"))
 		expect(second)
 		s.Remove("web")
 		testca.Write(path, first)
@@ -105,10 +99,11 @@ func TestVerifyWorkload(t *testing.T) {
 	config, err := anypb.New(&tlsv3.SPIFFECertValidatorConfig{TrustDomains: []*tlsv3.SPIFFECertValidatorConfig_TrustDomain{
 		{Name: "east", TrustBundle: inline("CERTIFICATE", east.Leaf.Raw)}, {Name: "west", TrustBundle: inline("CERTIFICATE", west.Leaf.Raw)},
 	}})
-	must(t, err)
-	must(t, s.Put(&tlsv3.Secret{Name: "roots", Type: &tlsv3.Secret_ValidationContext{ValidationContext: &tlsv3.CertificateValidationContext{
+	must.NoError(t, err)
+	roots := &tlsv3.Secret_ValidationContext{ValidationContext: &tlsv3.CertificateValidationContext{
 		CustomValidatorConfig: &corev3.TypedExtensionConfig{TypedConfig: config},
-	}}}))
+	}}
+	must.NoError(t, s.Put(&tlsv3.Secret{Name: "roots", Type: roots}))
 	ids := []string{"spiffe://east/web", "spiffe://west/web", "spiffe://north/web"}
 	for name, c := range map[string]tls.Certificate{
 		"valid in east":          east.Issue(testca.Names(ids[0])),
@@ -135,8 +130,8 @@ func TestCollect_ReportsTheExpiry(t *testing.T) {
 	s, metrics, path := NewStore(), prometheus.NewPedanticRegistry(), filepath.Join(t.TempDir(), "web")
 	c := testca.New().Issue(testca.Names("shop.example"))
 	testca.Write(path, c)
-	must(t, s.Put(pairSecret(file(path+".pem"), file(path+".key"))))
-	must(t, metrics.Register(s))
+	must.NoError(t, s.Put(pairSecret(file(path+".pem"), file(path+".key"))))
+	must.NoError(t, metrics.Register(s))
 	families, err := metrics.Gather()
 	if err != nil || len(families) != 1 {
 		t.Fatalf("got %v, %v", families, err)
@@ -151,8 +146,8 @@ func TestPut_AnExpiredCertificateReplacesNoValidOne(t *testing.T) {
 	expired, valid, renewed := ca.Issue(testca.Valid(time.Now().Add(-time.Hour), time.Now().Add(-time.Minute))), ca.Issue(), ca.Issue()
 	for n, step := range []struct{ put, want tls.Certificate }{{expired, expired}, {valid, valid}, {expired, valid}, {renewed, renewed}} {
 		der, err := x509.MarshalPKCS8PrivateKey(step.put.PrivateKey)
-		must(t, err)
-		must(t, s.Put(pairSecret(inline("CERTIFICATE", step.put.Leaf.Raw), inline("PRIVATE KEY", der))))
+		must.NoError(t, err)
+		must.NoError(t, s.Put(pairSecret(inline("CERTIFICATE", step.put.Leaf.Raw), inline("PRIVATE KEY", der))))
 		if !s.Certificate("web").Leaf.Equal(step.want.Leaf) {
 			t.Errorf("step %d serves the wrong certificate", n)
 		}

@@ -19,6 +19,7 @@ import (
 	proxystats "supercluster/proxy/internal/stats"
 	proxyupstream "supercluster/proxy/internal/upstream"
 	"supercluster/test/testutil/testca"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/testxds"
 	"supercluster/test/testutil/wait"
 	"supercluster/xds"
@@ -129,7 +130,7 @@ func TestBuiltinClient_RestartsWithoutServersAndResumes(t *testing.T) {
 	r := testxds.NewRegistry(t)
 	r.Register(t, "web", 1)
 	r.Route(t, "web", "shop.example", "/", "web")
-	secure := testxds.FromText(t, &pb.GatewayListener{},
+	secure := testgrpc.FromText(t, &pb.GatewayListener{},
 		`name: "secure" port: 443 protocol: LISTENER_PROTOCOL_HTTPS certificates {certificate: "shop"}`)
 	r.Gateway(t, secure, &pb.GatewayListener{Name: "web", Port: 80})
 	s, source := start(t, xds.Config{Views: r, Secrets: key}), config.Source{DataDir: t.TempDir()}

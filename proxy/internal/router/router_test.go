@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/proxy/internal/message"
+	"supercluster/test/testutil/testgrpc"
 )
 
 // named returns a route that responds with status 200, in the text format of protobuf.
@@ -39,9 +40,7 @@ func put(t testing.TB, h *handler, domain, routes string) {
 func newHandler(t testing.TB, settings string) *handler {
 	t.Helper()
 	l := &pb.GatewayListener{}
-	if err := prototext.Unmarshal([]byte(`name: "web" `+settings), l); err != nil {
-		t.Fatal(err)
-	}
+	testgrpc.FromText(t, l, `name: "web" `+settings)
 	h, err := New(nil, nil).Handler(&pb.BuiltinListener{Settings: l}, nil, nil)
 	if err != nil {
 		t.Fatal(err)

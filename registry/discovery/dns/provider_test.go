@@ -15,11 +15,11 @@ import (
 	"codeberg.org/miekg/dns/dnstest"
 	"codeberg.org/miekg/dns/dnsutil"
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/discovery"
 	"supercluster/test/testutil/procs"
+	"supercluster/test/testutil/testgrpc"
 	"supercluster/test/testutil/wait"
 )
 
@@ -138,9 +138,7 @@ type follower struct {
 
 func follow(t *testing.T, settings string, servers ...string) *follower {
 	spec := &pb.DNSDiscovery{}
-	if err := prototext.Unmarshal([]byte("interval {nanos: 5000000} "+settings), spec); err != nil {
-		t.Fatal(err)
-	}
+	testgrpc.FromText(t, spec, "interval {nanos: 5000000} "+settings)
 	spec.Servers = servers
 	p, err := New(&pb.Discovery{Dns: spec}, discovery.Environment{Dial: new(net.Dialer).DialContext, Selects: func(string) bool { return true }})
 	if err != nil {

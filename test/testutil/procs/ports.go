@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+	"testing"
 )
 
 // Ports are taken from below those that the system gives to connections, which would take one before its server opens it.
@@ -114,4 +115,14 @@ func free(port int) error {
 		return err
 	}
 	return u.Close()
+}
+
+// FreePort returns one port of FreePorts, or fails the test.
+func FreePort(t testing.TB) int {
+	t.Helper()
+	ports, err := FreePorts(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ports[0]
 }

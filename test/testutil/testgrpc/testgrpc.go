@@ -1,4 +1,5 @@
-// Package testgrpc runs and dials gRPC servers for tests. It has no state. Call its functions on the goroutine of the test.
+// Package testgrpc runs and dials gRPC servers and parses their messages for tests. It has no state.
+// Call its functions on the goroutine of the test.
 package testgrpc
 
 import (
@@ -8,6 +9,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
 
 	"supercluster/test/testutil/testio"
 )
@@ -31,4 +34,12 @@ func Serve(t testing.TB, server *grpc.Server) *net.TCPAddr {
 	serving.Go(func() { _ = server.Serve(l) })
 	t.Cleanup(func() { server.Stop(); serving.Wait() })
 	return l.Addr().(*net.TCPAddr)
+}
+
+func FromText[M proto.Message](t testing.TB, m M, text string) M {
+	t.Helper()
+	if err := prototext.Unmarshal([]byte(text), m); err != nil {
+		t.Fatal(err)
+	}
+	return m
 }

@@ -12,18 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/test/testutil/procs"
 	"supercluster/test/testutil/testio"
 )
-
-func FreePort(t testing.TB) int {
-	t.Helper()
-	ports, err := procs.FreePorts(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return ports[0]
-}
 
 // Backend is a server that answers with its name, or with an error if told so.
 type Backend struct {

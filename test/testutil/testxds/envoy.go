@@ -21,7 +21,7 @@ func EnvoyBinary(t testing.TB) string {
 func EnvoyOptions(t testing.TB, servers ...string) resources.EnvoyBootstrapOptions {
 	t.Helper()
 	return resources.EnvoyBootstrapOptions{
-		ID: "edge-1", Servers: servers, Region: "dc1", Zone: "a", Listen: fmt.Sprintf("127.0.0.1:%d", FreePort(t)),
+		ID: "edge-1", Servers: servers, Region: "dc1", Zone: "a", Listen: fmt.Sprintf("127.0.0.1:%d", procs.FreePort(t)),
 	}
 }
 

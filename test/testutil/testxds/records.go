@@ -5,12 +5,9 @@ import (
 	"crypto/tls"
 	"encoding/pem"
 	"strings"
-	"testing"
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
-	"google.golang.org/protobuf/encoding/prototext"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -80,11 +77,3 @@ func HTTPSListener(name string, port int, certificates ...*pb.ServedCertificate)
 func Hashing(h *pb.Hash) *pb.Resilience { return &pb.Resilience{Balance: &pb.Balance{Hash: h}} }
 
 var Everywhere = &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}
-
-func FromText[M proto.Message](t *testing.T, m M, text string) M {
-	t.Helper()
-	if err := prototext.Unmarshal([]byte(text), m); err != nil {
-		t.Fatal(err)
-	}
-	return m
-}
