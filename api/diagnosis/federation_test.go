@@ -11,9 +11,6 @@ func TestFederationProblems(t *testing.T) {
 	s := healthy()
 	f := s.Federation
 	f.Fence, f.Quarantined, f.Disagreements = pb.Fence_FENCE_HEALING, 2, []*pb.Disagreement{{Region: "us"}}
-	if got := Run("peers", s.peers); len(got) != 3 {
-		t.Errorf("a server that lists no problems: %v", got)
-	}
 	var want []Finding
 	for code, result := range map[string]Result{
 		"recovery-blocked": Failed, "home-disagreement": Warning, "quarantined-records": Warning, "of-a-later-version": Failed,

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"time"
+
+	"supercluster/upgrade/floor"
 )
 
 // Limits and advice that the checks of a machine share.
@@ -70,10 +72,17 @@ func (s *Survey) clock(c *Check) {
 	c.Pass("all nodes are within %v of %s", maxNodeOffset, here)
 }
 
+// isHeld reports whether the server waits for the end of an upgrade. Its alarms then say what to do.
+func (s *Survey) isHeld() bool {
+	return s.Status.GetFeatureLevel() < floor.Level && s.Status.GetVersionLevel() > floor.Level
+}
+
 func (s *Survey) room(c *Check) {
 	const advice = "enlarge the disk or delete data; see docs/operations/runbook.md"
 	for _, alarm := range s.Status.GetAlarms() {
-		c.Add(Failed, advice, "alarm %s", alarm)
+		if !s.isHeld() {
+			c.Add(Failed, advice, "alarm %s", alarm)
+		}
 	}
 	least := s.compare(c, diskFree, diskReserve, func(node string, free, reserve float64) {
 		result := Warning

@@ -199,7 +199,9 @@ func (s *Survey) versions(c *Check) {
 		lines = append(lines, version+" on "+strings.Join(nodes[version], ", "))
 	}
 	level := s.Status.GetFeatureLevel()
-	if len(nodes) > 1 {
+	if s.isHeld() {
+		c.Add(Failed, upgrade, "the server does not serve: %s", strings.Join(s.Status.GetAlarms(), "; "))
+	} else if len(nodes) > 1 {
 		c.Add(Warning, upgrade, "versions differ: %s", strings.Join(lines, "; "))
 	} else if level < s.Status.GetVersionLevel() {
 		advice := upgrade

@@ -14,6 +14,9 @@ import (
 // principal authenticates a new request. A token waits while a region that has returned is asking its peers, because
 // another region may have revoked it meanwhile, or this one may have started from data that lacks its revocation.
 func (s *Server) principal(ctx context.Context) (access.Principal, error) {
+	if !s.isOpen() { // the region reaches its peers and the group only after the calls that finish its upgrade
+		return s.cfg.Principal(ctx)
+	}
 	gate := outdated.GateOf(s.cfg.Region)
 	phase, _ := gate.Phase()
 	p, err := s.afterGroup(ctx)
@@ -43,13 +46,13 @@ func (s *Server) afterGroup(ctx context.Context) (access.Principal, error) {
 }
 
 // recoveryMethods are those with which an administrator inspects a restored region, reconnects it, reviews its
-// tokens and lifts its fence.
+// tokens, finishes its upgrade and lifts its fence.
 var recoveryMethods = map[string]bool{
 	"WhoAmI": true, "GetStatus": true, "ListServers": true, "ListMembers": true, "Diagnose": true, "GetFederation": true, "ListPeers": true,
 	"AddMember": true, "PromoteMember": true, "RemoveMember": true, "AdvanceRevision": true,
 	"CreateInvitation": true, "AcceptInvitation": true, "RemovePeer": true, "PreviewChange": true,
 	"InviteMember": true, "JoinFederation": true, "ListLinks": true,
-	"ListTokens": true, "RevokeToken": true, "ListAuditEntries": true, "Unfence": true,
+	"ListTokens": true, "RevokeToken": true, "ListAuditEntries": true, "Unfence": true, "FinishUpgrade": true,
 }
 
 // principalFor is principal, but accepts a suspended token for recoveryMethods if it may lift the fence.

@@ -64,6 +64,7 @@ func TestFloor_WaitsForAManualFinish(t *testing.T) {
 	for _, command := range []string{"status", "upgrade check", "config put a b", "config list"} {
 		r.prints(step, command)
 	}
+	r.prints("the server does not serve", "doctor")
 	r.responds("/healthz", http.StatusOK)
 	r.responds("/readyz", http.StatusServiceUnavailable)
 	r.responds("/api/v1/tenants", http.StatusServiceUnavailable)

@@ -1,6 +1,7 @@
 package rollouts
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -207,7 +208,9 @@ func TestRollout_WithAFullDisk(t *testing.T) {
 		r.begin(&pb.Rollout{}, "web")
 		r.run(5 * second)
 		r.Do(record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}})
+		r.FailProposals(errors.New("no leader"))
 		r.after(minute, "WAITING 1 cannot store the decision", 1)
+		r.FailProposals(nil)
 		r.status = answers(200, 503)
 		r.run(20 * second)
 		if len(r.View().RunningRollouts()) > 0 {

@@ -175,7 +175,7 @@ func TestHandler_MaxStaleLimitsTheAgeOfAnotherRegion(t *testing.T) {
 func TestHandler_Errors(t *testing.T) {
 	f := newFixture(t)
 	for err, want := range map[error]string{
-		fault.New(fault.Denied, `permission denied for "a"`):          `403 Permission denied for "a"`,
+		fault.Deny("a", "no role"):                                    `403 Permission denied for "a": no role`,
 		fault.New(fault.Unauthenticated, "expired"):                   "403 ACL not found: expired",
 		fault.New(fault.Unavailable, "no quorum"):                     "500 No cluster leader: no quorum",
 		fault.New(fault.Busy, "wait").WithRetryAfter(time.Second / 2): "429 1wait",
