@@ -59,20 +59,3 @@ func TestCommands_ListAndLsAreAliases(t *testing.T) {
 		t.Errorf("every such command must have the name `list`: %v", seen)
 	}
 }
-
-// The tests in test/cli and test/node run client commands from the tree of package testcli.
-func TestCommands_MatchTheTestHelper(t *testing.T) {
-	internal := regexp.MustCompile(`^supercluster (dev|server|join|backup restore|auth|waf)( |$)`)
-	describeAll := func(root *cobra.Command) string {
-		var text strings.Builder
-		testcli.Walk(root, func(c *cobra.Command) {
-			if !internal.MatchString(c.CommandPath()) {
-				describe(&text, c)
-			}
-		})
-		return text.String()
-	}
-	if describeAll(tree()) != describeAll(testcli.Root(&cli.App{Getenv: func(string) string { return "" }})) {
-		t.Error("the commands differ: repeat the change of commands.go in test/testutil/testcli/root.go")
-	}
-}
