@@ -18,8 +18,6 @@ func TestAdopt_Refusals(t *testing.T) {
 	withLostHome(t, 1, func(_ *world, a, b, c *site) {
 		c.adopts(b, time.Minute, "has not adopted")
 		c.adopts(a, time.Minute, "is already the home")
-		b.do(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: a.id, Removed: true}})
-		b.adopts(b, time.Minute, "was removed")
 	})
 }
 

@@ -24,6 +24,7 @@ func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err 
 		f.disagreementProblems,
 		f.quarantineProblems,
 		f.contact.problems,
+		f.unfinishedProblems,
 		f.members.Problems,
 		f.members.UncopiedProblems,
 		f.placements.RemovedHomeProblems,

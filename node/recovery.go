@@ -43,10 +43,14 @@ func (r gatedRegion) Submit(ctx context.Context, op record.Op, done func(record.
 }
 
 func (r gatedRegion) awaitPeers(ctx context.Context, op record.Op) error {
-	if f := r.later.federation; f != nil {
-		return f.Gate().AwaitPeers(ctx, op)
+	f := r.later.federation
+	if f == nil {
+		return nil
 	}
-	return nil
+	if err := f.Gate().AwaitPeers(ctx, op); err != nil {
+		return err
+	}
+	return f.CheckExport(&op)
 }
 
 // AwaitKeys is called before a linearizable read of keys.

@@ -54,7 +54,7 @@ func CheckMembers(running map[string]uint32) error {
 		if level := running[name]; level < Level {
 			return fault.New(fault.Unsupported, "node %q runs release %s, and this version can share a region only with %s",
 				name, release(level), release(Level)).
-				WithHint("start this node with its previous binary, upgrade every node to %s, and run `supercluster upgrade finish`. "+
+				WithHint("run this node with the release of the others, upgrade every node to %s, and run `supercluster upgrade finish`. "+
 					"Or stop every node, and then start them all with this version. %s", path(level), guide)
 		}
 	}
@@ -70,7 +70,7 @@ func Held(level uint32, behind []string, manual bool) *fault.Error {
 		return err.WithHint("start %s with this version; for a node that is lost, run `supercluster upgrade finish --without %s`",
 			strings.Join(behind, " and "), strings.Join(behind, ","))
 	case manual:
-		return err.WithHint("run `supercluster upgrade finish`; earlier releases cannot open the data afterwards")
+		return err.WithHint("run `supercluster upgrade finish`, which cannot be undone")
 	}
 	return err.WithHint("the leader is about to raise it")
 }
