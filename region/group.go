@@ -26,6 +26,8 @@ type GroupConfig struct {
 	ShownAs string
 	// Identity is given to the nodes that join.
 	Identity []byte
+	// RegionLevel, if set, returns the feature level of the region that hosts this node.
+	RegionLevel func() uint32
 	// Preferred returns the zone that leads while it is healthy, or "".
 	Preferred func() string
 	// ReplaceAfter is how long a voter may be silent before a standby takes its place. ReturnAfter is how long the preferred
@@ -34,6 +36,19 @@ type GroupConfig struct {
 	// StepsOut is asked when the disk is low and the group does not need this node. If it returns true, the node stops instead
 	// of raising the alarm, which would reject writes in all regions. enough is the free space that ends the shortage.
 	StepsOut func(enough uint64) bool
+}
+
+// holdsGroupLevel reports whether the level of a group has to wait: for a zone that has yet to join, with whichever release it
+// runs, or for this node's region, whose servers can be rolled back until its own level has risen.
+func (r *Region) holdsGroupLevel() bool {
+	g, p := r.cfg.Group, r.parts.Load()
+	if g == nil || g.RegionLevel == nil || p == nil {
+		return false
+	}
+	isAbsent := func(zone string) bool {
+		return !slices.ContainsFunc(p.folder.Roster().Members, func(m roster.Member) bool { return m.Zone() == zone })
+	}
+	return g.RegionLevel() < r.level || slices.ContainsFunc(g.Zones().All, isAbsent)
 }
 
 func (c *GroupConfig) dial() func(context.Context, string, string) (net.Conn, error) {

@@ -87,7 +87,7 @@ func (p *parts) saidLevel(name string, replica uint64) uint32 {
 
 // tellLevel answers the leader: the level, and whether it is to rise by hand only.
 func (r *Region) tellLevel(context.Context, string, []byte) ([]byte, error) {
-	return append(binary.AppendUvarint(nil, uint64(r.level)), byte(one(r.cfg.ManualFinish))), nil
+	return append(binary.AppendUvarint(nil, uint64(r.level)), byte(one(r.cfg.ManualFinish || r.holdsGroupLevel()))), nil
 }
 
 // readLevel reads a member's response to noderpc.Level. The first release lacked that method.

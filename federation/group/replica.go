@@ -103,7 +103,7 @@ func (h *Host) newReplica(doc *pb.Region, t transport, dir string, bootstrap boo
 	r := &replica{host: h, doc: doc, history: t.history.number}
 	cfg := h.storeConfig(doc, t, dir)
 	cfg.Bootstrap, cfg.Group.Preferred = bootstrap, func() string { return r.current().preferred }
-	cfg.Group.Zones = r.zones
+	cfg.Group.Zones, cfg.Group.RegionLevel = r.zones, func() uint32 { return h.cfg.Region.Status().FeatureLevel }
 	if cfg.Group.Identity, err = h.folderOf(doc.GetId()).packIdentity(); err != nil {
 		return nil, err
 	}
