@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
@@ -223,39 +221,6 @@ func TestPeer_CannotBecomeAGroup(t *testing.T) {
 			t.Error("the peer counts as a group")
 		}
 		b.succeeds(b.fed().Adopter().CheckLeaving(a.id, 0))
-	})
-}
-
-// The region of a peer whose servers run 0.5.0 can have older members, which would ignore a part of a policy.
-func TestPeer_Unfinished(t *testing.T) {
-	withPeers(t, func(t *testing.T, w *world, a, b, _ *site) {
-		write := func(m *pb.Access) error {
-			value, err := proto.Marshal(m)
-			a.succeeds(err)
-			put := record.TxnOp{Type: record.TxnPut, Key: placed(record.KindAccess, "a"), Value: value}
-			return a.fed().CheckExport(&record.Op{Txn: &record.Txn{Then: []record.TxnOp{put}}})
-		}
-		borrows := &pb.Access{ConsumerNamespace: "other"}
-		time.Sleep(2 * time.Minute) // virtual
-		a.succeeds(write(borrows))
-		b.store.Intercept(func(op record.Op, apply func() (record.Result, error)) (record.Result, error) {
-			if op.Peer != nil && op.Peer.Writer.Actor != "test" {
-				return record.Result{}, fault.New(fault.Unavailable, "the region keeps the document of its level")
-			}
-			return apply()
-		})
-		_, err := b.fed().peers.ChangeSelf(t.Context(), record.Writer{Actor: "test"}, func(doc *pb.Region) error {
-			doc.Setup.ReturnsPeers = false
-			return nil
-		})
-		b.succeeds(err)
-		w.until(time.Minute, "the problem", func() bool { return a.hasProblem("peer-unfinished", "beta") })
-		if err := write(borrows); !fault.Is(err, fault.Conflict) {
-			t.Errorf("a policy that older servers would misread: %v", err)
-		}
-		a.succeeds(write(&pb.Access{}))
-		b.store.Intercept(nil)
-		w.until(time.Minute, "the end of the upgrade", func() bool { return write(borrows) == nil })
 	})
 }
 

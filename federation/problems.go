@@ -24,7 +24,6 @@ func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err 
 		f.disagreementProblems,
 		f.quarantineProblems,
 		f.contact.problems,
-		f.unfinishedProblems,
 		f.members.Problems,
 		f.members.UncopiedProblems,
 		f.placements.RemovedHomeProblems,

@@ -43,14 +43,10 @@ func (r gatedRegion) Submit(ctx context.Context, op record.Op, done func(record.
 }
 
 func (r gatedRegion) awaitPeers(ctx context.Context, op record.Op) error {
-	f := r.later.federation
-	if f == nil {
-		return nil
+	if f := r.later.federation; f != nil {
+		return f.Gate().AwaitPeers(ctx, op)
 	}
-	if err := f.Gate().AwaitPeers(ctx, op); err != nil {
-		return err
-	}
-	return f.CheckExport(&op)
+	return nil
 }
 
 // AwaitKeys is called before a linearizable read of keys.

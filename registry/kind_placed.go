@@ -161,7 +161,7 @@ func (k placedKind[M]) put(v *View, m proto.Message, c Condition, w Write) (reco
 		}
 	}
 	setPlace(in, at, in.GetName())
-	op, err := putPlaced(ids, k.kind, in.GetName(), in, c.ExpectRevision, w)
+	op, err := putPlaced(ids, k.kind, in.GetName(), normalize.Stored(in), c.ExpectRevision, w)
 	if g, _ := m.(*pb.Gateway); err == nil && w.TenantBound && HasACME(g) {
 		op.Txn.Then[0].Attributes.Flags = gatewayTenantBound
 	}

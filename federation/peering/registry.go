@@ -37,9 +37,6 @@ type Peer struct {
 	revision, announced uint64
 }
 
-// Published returns the document from the peer's control channel, or nil if there is no valid one.
-func (p *Peer) Published() *pb.Region { return p.imported }
-
 // Config is what a Registry needs.
 type Config struct {
 	Here *local.Region

@@ -3,6 +3,7 @@ package normalize
 import (
 	"bytes"
 	"encoding/hex"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -86,6 +87,22 @@ func must[T any](t testing.TB) func(T, error) T {
 			t.Fatal(err)
 		}
 		return value
+	}
+}
+
+// Release 0.4.0 ignores user_set, so it must see a policy that admits no client. Everything else is stored as it is.
+func TestStored_HidesOnlyBorrowedCredentials(t *testing.T) {
+	for _, g := range golden {
+		plain := proto.Clone(g.empty)
+		testgrpc.FromText(t, plain, g.plain)
+		got := Stored(plain)
+		if !strings.Contains(g.plain, "user_set") {
+			if got != plain {
+				t.Errorf("%s is stored as %v", g.plain, got)
+			}
+		} else if stored := hex.EncodeToString(must[[]byte](t)(proto.Marshal(got))); stored != g.stored {
+			t.Errorf("%s is stored as %s, want %s", g.plain, stored, g.stored)
+		}
 	}
 }
 

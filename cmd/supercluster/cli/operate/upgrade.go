@@ -247,11 +247,11 @@ func (v *upgradeVerdict) nextNode(version string) string {
 	return ""
 }
 
-// judgePeers stops an upgrade while a peer, with which there has been contact, has not finished its own to the previous release.
-func (v *upgradeVerdict) judgePeers(peers []*pb.Peer) {
-	for _, p := range peers {
-		if why := floor.CheckDocument(p.GetRegion(), time.Now()); why != nil && p.GetAge() != nil {
-			v.OK, v.Next, v.Verdict, v.hint = false, "", why.Message, why.Hint
+// judgePeers stops an upgrade that would end the link to a peer. The level of a link is 0 until it has been up.
+func (v *upgradeVerdict) judgePeers(links []*pb.Link) {
+	for _, l := range links {
+		if e, tooOld := fault.As(floor.CheckPeer(l.GetFeatureLevel())); tooOld && l.GetFeatureLevel() > 0 {
+			v.OK, v.Next, v.Verdict, v.hint = false, "", fmt.Sprintf("peer %s: %s", l.GetRegion(), e.Message), e.Hint
 		}
 	}
 }

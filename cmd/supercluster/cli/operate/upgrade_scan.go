@@ -50,11 +50,11 @@ func scanDefaults(a *cli.App, cmd *cobra.Command, v *upgradeVerdict) error {
 	return a.Connect(func(c *cli.Client) error {
 		s := &defaultsScan{ctx: cmd.Context(), client: c, timeout: a.Flags.Timeout}
 		s.examine("peers", "the region", func() error {
-			resp, err := scanCall(s, c.Federation.GetFederation, &pb.GetFederationRequest{})
+			resp, err := scanCall(s, c.Federation.ListLinks, &pb.ListLinksRequest{})
 			if fault.Is(err, fault.Unsupported) { // a region without an identity has no peers
 				return nil
 			}
-			v.judgePeers(resp.GetPeers())
+			v.judgePeers(resp.GetLinks())
 			return err
 		})
 		s.run(changedDefaults())

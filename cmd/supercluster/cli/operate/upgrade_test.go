@@ -5,11 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/roster"
+	"supercluster/upgrade/floor"
 )
 
 func TestUpgradeCheck_Order(t *testing.T) {
@@ -34,21 +32,13 @@ func TestUpgradeCheck_Order(t *testing.T) {
 }
 
 func TestUpgradeCheck_OlderPeer(t *testing.T) {
-	heard := durationpb.New(0)
-	for _, tt := range []struct {
-		peer *pb.Peer
-		ok   bool
-	}{
-		{&pb.Peer{Region: &pb.Region{}}, true},
-		{&pb.Peer{Age: heard, Region: &pb.Region{Setup: &pb.RegionSetup{ReturnsPeers: true}}}, true},
-		{&pb.Peer{Age: heard, Region: &pb.Region{Updated: timestamppb.Now()}}, true},
-		{&pb.Peer{Age: heard, Region: &pb.Region{Updated: timestamppb.Now(), Setup: &pb.RegionSetup{}}}, false},
-		{&pb.Peer{Age: heard, Region: &pb.Region{}}, false},
-	} {
-		v := upgradeVerdict{OK: true}
-		if v.judgePeers([]*pb.Peer{tt.peer}); v.OK != tt.ok {
-			t.Errorf("%v: %+v", tt.peer, v)
-		}
+	v := upgradeVerdict{OK: true, Next: "n1"}
+	if v.judgePeers([]*pb.Link{{Region: "away"}, {Region: "west", FeatureLevel: floor.Level}}); !v.OK {
+		t.Errorf("with current peers: %+v", v)
+	}
+	v.judgePeers([]*pb.Link{{Region: "east", FeatureLevel: floor.Level - 1}})
+	if v.OK || v.Next != "" || !strings.HasPrefix(v.Verdict, "peer east: a region on release 0.4.0") {
+		t.Errorf("with an older peer: %+v", v)
 	}
 }
 
