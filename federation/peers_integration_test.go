@@ -60,11 +60,11 @@ func TestRemovedPeer_BeforeTheUpgrade(t *testing.T) {
 				t.Errorf("a removal at level 6 has changed the channels: %v, %v", docs, err)
 			}
 			a.setLevel(record.FeatureLevel)
+			if outdated, err := state.AudiencesOutdated(a.store.pin(), a.id); !outdated {
+				t.Errorf("the audiences count as current: %v", err)
+			}
 		}, a)
 		time.Sleep(time.Second)
-		if outdated, err := state.AudiencesOutdated(a.store.pin(), a.id); !outdated {
-			t.Fatalf("the audiences count as current: %v", err)
-		}
 		a.succeeds(a.fed().RewriteOwnDocument(t.Context(), record.Writer{})) // as upgrade.Steps does
 		a.put(config("app"), "two")
 		b.awaitApp(a, "two")

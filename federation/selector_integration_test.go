@@ -128,14 +128,14 @@ func TestNoSpace(t *testing.T) {
 		a.federate(a)
 		b.federate(a)
 		for i := range 10 {
-			a.put(instance(fmt.Sprint("web/", i)), "before")
+			a.put(config(fmt.Sprint("web/", i)), "before")
 		}
 		w.converge(15 * time.Second)
 		b.noSpace(true)
-		a.delete(instance("web/0"))
+		a.delete(config("web/0"))
 		w.converge(10 * time.Second) // a delete makes room
 		for i := range 200 {
-			a.put(instance(fmt.Sprint("web/", i)), "during")
+			a.put(config(fmt.Sprint("web/", i)), "during")
 			time.Sleep(200 * time.Millisecond)
 		}
 		if got := b.shown(a); len(got) != 9 {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -28,12 +29,9 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		return nil, nil, err
 	}
 	dnsServer := newDNS(e, later) // opens its port before federation does
-	if dnsServer.err != nil {
-		return nil, nil, dnsServer.err
-	}
 	peers, federating := newFederation(e, proxies, schedules, api, later)
-	if federating.err != nil {
-		return nil, nil, federating.err
+	if err := cmp.Or(dnsServer.err, federating.err); err != nil {
+		return nil, nil, err
 	}
 	replicas, secretReplication := newSecretReplication(e, keys, peers)
 	controller, drains := newDrains(e, proxies, peers, later, auditLog)

@@ -12,7 +12,7 @@ import (
 // probe asks a member whether its region knows this node.
 func (r *Region) probe(ctx context.Context, member string) (node.ProbeResult, error) {
 	w, history, err := r.wire.ProbeHistory(ctx, member)
-	if other := r.check.otherRegion(w, history, err); other != nil {
+	if other := r.check.otherRegion(w, history); other != nil {
 		return node.ProbeFailed, other
 	}
 	switch {
@@ -33,13 +33,11 @@ func (r *Region) probe(ctx context.Context, member string) (node.ProbeResult, er
 
 // otherRegion returns an error if a probe shows that the member and this node will never form one
 // region, and the member's own answer does not say so.
-func (c *historyCheck) otherRegion(w wire.ProbeAnswer, history []byte, refusal error) error {
+func (c *historyCheck) otherRegion(w wire.ProbeAnswer, history []byte) error {
 	own, theirs := c.describe(), roster.History{}
 	restored := own.Origin > 1
 	switch {
 	case w.Known, w.Restored && !restored:
-	case history == nil && wire.NoMember(refusal):
-		return &node.OtherRegionError{Theirs: roster.History{Stage: roster.StageUpgraded}}
 	case history == nil || decode(history, &theirs) != nil || theirs.Origin == 0:
 	case own.OtherFounders(&theirs), restored && own.Origin != theirs.Origin && theirs.Origin > 1:
 		return &node.OtherRegionError{Theirs: theirs}

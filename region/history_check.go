@@ -65,8 +65,11 @@ func (c *historyCheck) Check(ctx context.Context, m wire.Meeting) error {
 		return errStarting
 	}
 	own, theirs := c.describe(), roster.History{}
-	if m.History == nil {
-		return c.checkEarlierVersion(ctx, p, m, &own)
+	if m.History == nil { // only the calls that precede a join or a start have none
+		if m.Kind == wire.KindGuest || m.Kind == wire.KindNode {
+			return nil
+		}
+		return fault.New(fault.Denied, "node %q did not tell its history", m.Node).WithHint("upgrade that node; see docs/operations/upgrade.md")
 	}
 	if err := decode(m.History, &theirs); err != nil {
 		return err
@@ -108,7 +111,7 @@ func (c *historyCheck) announce(ctx context.Context) {
 
 // serveStarted answers announce.
 func (c *historyCheck) serveStarted(ctx context.Context, from string, history []byte) ([]byte, error) {
-	return nil, c.Check(ctx, wire.Meeting{Node: from, Kind: wire.KindNode, KnowsRegion: true, History: history})
+	return nil, c.Check(ctx, wire.Meeting{Node: from, Kind: wire.KindNode, History: history})
 }
 
 // askTerms implements node.Config.Terms.
@@ -178,19 +181,6 @@ func (c *historyCheck) checkMemory(ctx context.Context, p *parts, name string, o
 		return c.checkVeteran(ctx, p, name, own)
 	}
 	return nil
-}
-
-// checkEarlierVersion checks a node whose version does not tell its history.
-func (c *historyCheck) checkEarlierVersion(ctx context.Context, p *parts, m wire.Meeting, own *roster.History) error {
-	switch {
-	case m.Kind == wire.KindGuest || own.Stage == roster.StageNew:
-		return nil
-	case !m.KnowsRegion:
-		return c.checkMemory(ctx, p, m.Node, own, &roster.History{Stage: roster.StageNew})
-	case p.folder.Restored() > 0:
-		return nil // a restored node knows the region's id before it has ever run
-	}
-	return c.checkVeteran(ctx, p, m.Node, own)
 }
 
 // checkVeteran checks a node that has been ready under an earlier version, and has no history id.

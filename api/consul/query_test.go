@@ -304,7 +304,8 @@ func TestQuery_FailoverToReplicas(t *testing.T) {
 		"targets.query.dc2.consul A": "NOERROR | targets.query.dc2.consul. A 10.3.0.1 |",
 	} {
 		m := &mdns.Msg{Data: server.Exchange(dnsQuestion(t, question).Data, dns.Client{Namespace: home})}
-		if c.must(m.Unpack()); digest(m) != want {
+		c.must(m.Unpack())
+		if digest(m) != want {
 			t.Errorf("%s:\n got %s\nwant %s", question, digest(m), want)
 		}
 	}

@@ -198,9 +198,18 @@ func TestForward_ClaimsTheNarrowestRole(t *testing.T) {
 		{inNamespace, "ConfigService/PutConfig", putWebConfig, "operator, scope operator/"},
 		{editor, "ResourceService/PutResource", "{'resource': " + namespacePolicy + "}", "operator, scope operator/"},
 		{inNamespace, "ResourceService/PutResource", "{'resource': " + namespacePolicy + "}", "operator, scope operator/default"},
-		{inNamespace, "ResourceService/ApplyResources", "{'documents': [{'resource': {'config': {'name': 'a'}}}, {'resource': " + namespacePolicy + "}]}", "operator, scope operator/default"},
-		{inNamespace, "ResourceService/RollbackResource", "{'kind': 'gateway', 'name': 'web', 'toRevision': 1}", "operator, scope operator/default"},
-		{inNamespace, "ResourceService/RollbackResource", "{'kind': 'route', 'name': 'web', 'toRevision': 1}", "operator, scope operator/default"},
+		{
+			inNamespace, "ResourceService/ApplyResources",
+			"{'documents': [{'resource': {'config': {'name': 'a'}}}, {'resource': " + namespacePolicy + "}]}", "operator, scope operator/default",
+		},
+		{
+			inNamespace, "ResourceService/RollbackResource", "{'kind': 'gateway', 'name': 'web', 'toRevision': 1}",
+			"operator, scope operator/default",
+		},
+		{
+			inNamespace, "ResourceService/RollbackResource", "{'kind': 'route', 'name': 'web', 'toRevision': 1}",
+			"operator, scope operator/default",
+		},
 		{editor, "RegistryService/GetService", "{'name': 'web', " + fromHome + "}", "reader, scope reader/"},
 		{boundTo(rulesFor("get", "service")), "RegistryService/GetService", "{'name': 'web', " + fromHome + "}", "anonymous, scope anonymous/"},
 		{editor, "RegistryService/ExplainRoute", explainGateway, "reader, scope reader/"},
@@ -350,11 +359,11 @@ func TestHandleAsk_KeepsTheScope(t *testing.T) {
 
 func TestForward_ChecksPageTokens(t *testing.T) {
 	r, who := newHomeAndOrigin(t, "*@dc1"), boundTo(rulesFor("list", "config", "web/*"))
-	for after, forwarded := range map[string]bool{"web/a": true, "!": false} {
+	for after, rejected := range map[string]bool{"web/a": false, "!": true} {
 		token := base64.RawURLEncoding.EncodeToString(append(make([]byte, core.PageTokenHeader), after...))
 		request := `{"prefix":"web/","read":{"consistency":"CONSISTENCY_HOME"},"page_token":"` + token + `"}`
-		if sent, err := r.forwarded(t, who, "ConfigService/ListConfigs", request); (sent != nil) != forwarded {
-			t.Errorf("a page after %q: sent: %t, error: %v", after, sent != nil, err)
+		if _, err := r.forwarded(t, who, "ConfigService/ListConfigs", request); fault.Is(err, fault.Invalid) != rejected {
+			t.Errorf("a page after %q: %v", after, err)
 		}
 	}
 }

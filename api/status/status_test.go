@@ -27,7 +27,7 @@ func TestTable_EveryKindHasARow(t *testing.T) {
 		if row.Code == codes.OK || row.HTTP < 400 || row.Exit == 0 || !strings.HasSuffix(row.Help, ".") {
 			t.Errorf("%s: row %+v is not complete", k, row)
 		}
-		if Code(k) != row.Code || HTTP(k) != row.HTTP || ExitCode(k) != row.Exit || Help(k) != row.Help {
+		if Code(k) != row.Code || HTTP(k) != row.HTTP || ExitCode(k) != row.Exit {
 			t.Errorf("%s: the accessors do not give its row", k)
 		}
 	}

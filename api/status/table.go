@@ -79,9 +79,6 @@ func HTTP(kind fault.Kind) int { return Of(kind).HTTP }
 // ExitCode gives the exit code of the command line for a kind.
 func ExitCode(kind fault.Kind) int { return Of(kind).Exit }
 
-// Help says what a kind means and what to do about it.
-func Help(kind fault.Kind) string { return Of(kind).Help }
-
 // foreign maps the codes of errors that carry no kind: those made by gRPC itself or by another server.
 var foreign = map[codes.Code]fault.Kind{
 	codes.Canceled:           fault.Canceled,

@@ -115,7 +115,9 @@ kv put plain vVERSION`
 )
 
 // ofRegion matches the documents that belong to a region, and so are not imported.
-var ofRegion = regexp.MustCompile(`{kind: (tenant|namespace|certificate|backup-schedule|role|binding|discovery|secret|webhook|frontend)|: acme`)
+var ofRegion = regexp.MustCompile(
+	`{kind: (tenant|namespace|certificate|backup-schedule|role|binding|discovery|secret|webhook|frontend)|: acme`,
+)
 
 // shape is the layout of the regions in an archive.
 type shape struct {

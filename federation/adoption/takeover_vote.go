@@ -127,7 +127,8 @@ func (s *space) keepAccepted(prefix string, lost uint32) (puts []record.TxnOp, e
 				return
 			}
 			own, found, getErr := state.Get(s.rows, d.Record, 0)
-			if err, seen[d.Key()] = getErr, true; !found || !normalize.SameValue(k.Kind, own.Value, e.Value) {
+			err, seen[d.Key()] = getErr, true
+			if !found || !normalize.SameValue(k.Kind, own.Value, e.Value) {
 				puts = append(puts, record.TxnOp{Type: record.TxnPut, Key: d.Key(), Value: e.Value, Attributes: record.Attributes{Format: e.Attributes.Format}})
 			}
 		})

@@ -129,7 +129,7 @@ func (h *Host) removeFolders(ctx context.Context) {
 
 func (h *Host) removeFolder(ctx context.Context, group string) error {
 	removed := false
-	err := read(h.cfg.Region, func(r state.Reader) error {
+	err := state.Read(h.cfg.Region, func(r state.Reader) error {
 		_, peer, _, err := state.FindRegion(r, idOf(group))
 		removed = peer.Removed
 		return err

@@ -200,7 +200,7 @@ func (c *command) count() error {
 		moved.To = c.name(c.target)
 	}
 	c.resp.Progress.Placements = []*pb.MovedPlacement{moved}
-	return read(c.cfg.Region, func(rows state.Reader) error {
+	return state.Read(c.cfg.Region, func(rows state.Reader) error {
 		for _, kind := range record.PlacedKinds() {
 			all := record.Range{Shard: record.ShardData, Tenant: c.space.Tenant, Namespace: c.space.Namespace, Kind: kind, Scope: record.ScopePlaced}
 			if err := state.EachHead(rows, all, func(*record.Record) error { moved.Records++; return nil }); err != nil {

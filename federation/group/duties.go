@@ -267,7 +267,7 @@ func (c *change) move(ctx context.Context, to [16]byte) error {
 }
 
 func prefixesOf(r *replica, in adoption.Space) (prefixes []string, err error) {
-	err = read(r.store, func(rows state.Reader) error {
+	err = state.Read(r.store, func(rows state.Reader) error {
 		federated, _, err := state.ReadFederated(rows, in.Tenant, in.Namespace)
 		for _, p := range federated.Placements {
 			prefixes = append(prefixes, strings.Clone(p.Prefix))

@@ -207,7 +207,7 @@ func holdOf(store *region.Region, tenant, namespace uint32) (uint64, error) {
 }
 
 func holdsIn(store *region.Region) (all []record.Hold, err error) {
-	err = read(store, func(r state.Reader) error {
+	err = state.Read(store, func(r state.Reader) error {
 		return state.EachHold(r, func(tenant, namespace uint32, epoch uint64) error {
 			all = append(all, record.Hold{Tenant: tenant, Namespace: namespace, Epoch: epoch})
 			return nil

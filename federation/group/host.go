@@ -201,7 +201,7 @@ func (h *Host) inUse(doc *pb.Region) bool {
 	running := h.running == doc.GetId()
 	h.mu.Unlock()
 	homes, used := h.cfg.Federation.Homes(), false
-	err := read(h.cfg.Region, func(r state.Reader) error {
+	err := state.Read(h.cfg.Region, func(r state.Reader) error {
 		return state.EachHold(r, func(uint32, uint32, uint64) error {
 			used = running
 			return nil
@@ -216,15 +216,6 @@ func (h *Host) inUse(doc *pb.Region) bool {
 		}
 	}
 	return used || err != nil
-}
-
-func read(store *region.Region, fn func(state.Reader) error) error {
-	rows, release, err := store.Pin()
-	if err != nil {
-		return err
-	}
-	defer release()
-	return fn(rows)
 }
 
 // serving returns the replica once it has caught up with the group, or why this server has none.

@@ -199,7 +199,7 @@ func (h *Host) renew(ctx context.Context, doc *pb.Region, t transport, created i
 
 // fence returns the state of this region's fence. It is zero if that cannot be read.
 func (h *Host) fence() (row record.Federation) {
-	_ = read(h.cfg.Region, func(r state.Reader) (err error) {
+	_ = state.Read(h.cfg.Region, func(r state.Reader) (err error) {
 		row, _, err = state.ReadFederation(r)
 		row.Reason = "" // it is valid only during the read
 		return err

@@ -88,7 +88,7 @@ var (
 
 func (r *replica) readRoots() (*roots, error) {
 	all := &roots{Stored: map[string]map[string]storedRoot{}}
-	err := read(r.store, func(rows state.Reader) error {
+	err := state.Read(r.store, func(rows state.Reader) error {
 		rec, found, err := state.Get(rows, settingKey(rootsName), 0)
 		all.revision = rec.ModifyRevision
 		if found && json.Unmarshal(rec.Value, all) != nil {

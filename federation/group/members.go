@@ -46,7 +46,7 @@ func (r *replica) loadMembers() *pb.Group {
 		return last.group
 	}
 	doc := &pb.Region{}
-	err := read(r.store, func(rows state.Reader) error {
+	err := state.Read(r.store, func(rows state.Reader) error {
 		rec, _, err := state.Get(rows, registry.RegionRecordKey(idOf(r.doc.GetId())), 0)
 		return cmp.Or(err, proto.Unmarshal(rec.Value, doc))
 	})

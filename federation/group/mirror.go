@@ -32,7 +32,7 @@ func (h *Host) holdIn(ns registry.NamespaceKey, epoch uint64) (hold record.Hold,
 }
 
 func (h *Host) hasMirror(hold record.Hold) (found bool, _ error) {
-	err := read(h.cfg.Region, func(rows state.Reader) (err error) {
+	err := state.Read(h.cfg.Region, func(rows state.Reader) (err error) {
 		_, found, err = state.Get(rows, mirrorKey(hold), 0)
 		return err
 	})
@@ -44,7 +44,7 @@ func (h *Host) markMirror(ctx context.Context, ns registry.NamespaceKey, epoch u
 	hold, _ := h.holdIn(ns, epoch)
 	var stored record.Record
 	var found bool
-	if err := read(h.cfg.Region, func(rows state.Reader) (err error) {
+	if err := state.Read(h.cfg.Region, func(rows state.Reader) (err error) {
 		if _, found, err = state.Get(rows, mirrorKey(hold), 0); err == nil {
 			stored, _, err = state.Get(rows, record.HoldKey(hold.Tenant, hold.Namespace), 0)
 		}

@@ -32,7 +32,7 @@ func settlementKey(at record.Hold) record.Key {
 
 func (h *Host) settlementOf(at record.Hold) (settlement, error) {
 	var s settlement
-	err := read(h.cfg.Region, func(rows state.Reader) error {
+	err := state.Read(h.cfg.Region, func(rows state.Reader) error {
 		rec, found, err := state.Get(rows, settlementKey(at), 0)
 		if err != nil || !found {
 			return err
@@ -167,7 +167,7 @@ func (h *Host) isOutdated(at record.Hold, groups report) (bool, error) {
 // revokeLeases ends the leases of outdated data, which prevent a hold. They had all ended before the namespace moved to the group.
 func (h *Host) revokeLeases(ctx context.Context, at record.Hold) error {
 	var all []record.LeaseKey
-	if err := read(h.cfg.Region, func(rows state.Reader) error {
+	if err := state.Read(h.cfg.Region, func(rows state.Reader) error {
 		leases, err := state.Leases(rows, record.LeaseKey{Tenant: at.Tenant, Namespace: at.Namespace}, record.MaxOps)
 		for _, l := range leases {
 			all = append(all, record.LeaseKey{Tenant: at.Tenant, Namespace: at.Namespace, ID: l.ID})

@@ -137,7 +137,7 @@ func (r *replica) load() (*settings, error) {
 		return s, nil
 	}
 	s := &settings{revision: revision, namespaces: map[registry.NamespaceKey]setting{}, kept: keptSet{}}
-	if err := read(r.store, s.read); err != nil {
+	if err := state.Read(r.store, s.read); err != nil {
 		return nil, err
 	}
 	r.settings.Store(s)

@@ -108,7 +108,7 @@ func (h *Host) Problems() (all []*pb.FederationProblem) {
 
 // fenced reports whether the group is known to be fenced.
 func (r *replica) fenced() (fenced bool) {
-	_ = read(r.store, func(rows state.Reader) error {
+	_ = state.Read(r.store, func(rows state.Reader) error {
 		row, _, err := state.ReadFederation(rows)
 		fenced = row.Fence != record.FenceNone
 		return err

@@ -109,14 +109,7 @@ type Region struct {
 const proposeWithin = 10 * time.Second
 
 // Read calls fn with a snapshot of the rows, which is valid until fn returns.
-func (g *Region) Read(fn func(r state.Reader) error) error {
-	r, release, err := g.Store.Pin()
-	if err != nil {
-		return err
-	}
-	defer release()
-	return fn(r)
-}
+func (g *Region) Read(fn func(r state.Reader) error) error { return state.Read(g.Store, fn) }
 
 // Propose replicates an operation and returns its result after this node has applied it. If the operation was refused the error says why.
 func (g *Region) Propose(ctx context.Context, op record.Op) (record.Result, error) {

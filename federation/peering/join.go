@@ -343,7 +343,8 @@ func (a *Admission) knock(ctx context.Context, region [16]byte, inv *pb.Invitati
 		if err == nil {
 			return response, nil
 		}
-		if last = err; reached || link.TooOld(err) {
+		last = err
+		if reached || link.TooOld(err) {
 			return nil, err // it was refused: another server of the region says the same
 		}
 	}

@@ -49,7 +49,7 @@ func (m *Mover) CheckToken(policy *rbac.Policy, t *rbac.Token) error {
 	}
 	for ; t != nil; t = policy.Parent(t) {
 		if list := d.lists[t.Accessor]; list != "" {
-			return m.read(func(rows state.Reader) error { return m.checkList(rows, list) })
+			return state.Read(m.cfg.Region, func(rows state.Reader) error { return m.checkList(rows, list) })
 		}
 	}
 	return nil
@@ -61,7 +61,7 @@ func (m *Mover) CheckEtcdUser(setting string) error {
 	if err != nil || d.lists[setting] == "" {
 		return err
 	}
-	return m.read(func(rows state.Reader) error { return m.checkList(rows, d.lists[setting]) })
+	return state.Read(m.cfg.Region, func(rows state.Reader) error { return m.checkList(rows, d.lists[setting]) })
 }
 
 // checkList reads the store, so that a takeover or a removal ends a suspension at once.
@@ -90,7 +90,7 @@ func (m *Mover) doubted() (*doubted, error) {
 	}
 	d := &doubted{lists: map[string]string{}}
 	var damaged error
-	if err := m.read(func(rows state.Reader) error {
+	if err := state.Read(m.cfg.Region, func(rows state.Reader) error {
 		return state.EachRecord(rows, settingsUnder(transfer.ArrivalsPrefix), 0, func(rec *record.Record) bool {
 			list := strings.Clone(rec.Key.Name)
 			from, _ := senderOf(list)

@@ -59,15 +59,6 @@ func (r run) key() record.Key {
 	return settingKey(fmt.Sprintf("%s%x/%08x/%08x/%x", transfer.RunsPrefix, r.Region, r.Space.Tenant, r.Space.Namespace, r.ID))
 }
 
-func (m *Mover) read(fn func(state.Reader) error) error {
-	rows, release, err := m.cfg.Region.Pin()
-	if err != nil {
-		return err
-	}
-	defer release()
-	return fn(rows)
-}
-
 func (m *Mover) change(ctx context.Context, actor string, ops ...record.TxnOp) error {
 	txn := &record.Txn{Shard: record.ShardSystem, Writer: writer(actor), Then: ops}
 	_, err := m.cfg.Region.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn})
@@ -95,7 +86,7 @@ func isPeer(rows state.Reader, id [16]byte) (bool, error) {
 
 // beginRun gives a run its ID, and stores it.
 func (m *Mover) beginRun(ctx context.Context, r run) (run, error) {
-	if err := m.read(func(rows state.Reader) error {
+	if err := state.Read(m.cfg.Region, func(rows state.Reader) error {
 		revision, epoch, err := holdOf(rows, r.Space)
 		if r.ID, r.History = revision, m.cfg.Region.HistoryID(); err == nil && (epoch != adoption.RetirementHold || r.History == "") {
 			return errThawed
@@ -116,7 +107,7 @@ func (m *Mover) beginRun(ctx context.Context, r run) (run, error) {
 }
 
 func (m *Mover) runs() (all []run, _ error) {
-	err := m.read(func(rows state.Reader) (failed error) {
+	err := state.Read(m.cfg.Region, func(rows state.Reader) (failed error) {
 		err := state.EachRecord(rows, settingsUnder(transfer.RunsPrefix), 0, func(rec *record.Record) bool {
 			var r run
 			if all = append(all, r); json.Unmarshal(rec.Value, &all[len(all)-1]) != nil {
@@ -287,7 +278,7 @@ func (m *Mover) keepArrivals(
 	ctx context.Context, selects func(rows state.Reader, from [16]byte, rest string) (bool, error),
 ) (found bool, _ error) {
 	var lists []record.TxnOp
-	err := m.read(func(rows state.Reader) error {
+	err := state.Read(m.cfg.Region, func(rows state.Reader) error {
 		var names []string
 		err := state.EachHead(rows, settingsUnder(transfer.ArrivalsPrefix), func(rec *record.Record) error {
 			names = append(names, strings.Clone(rec.Key.Name))

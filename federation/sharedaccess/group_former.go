@@ -170,7 +170,7 @@ func answerAboutOther(ctx context.Context, store GroupStore, prefix, caller stri
 
 func listGroup(store GroupStore, prefix, from string) (names []string, err error) {
 	all := record.Range{Kind: record.KindSetting, Scope: record.ScopeRegion, From: prefix + from, To: record.PrefixEnd(prefix)}
-	err = read(store, func(rows state.Reader) error {
+	err = state.Read(store, func(rows state.Reader) error {
 		return state.EachRecord(rows, all, 0, func(r *record.Record) bool {
 			names = append(names, strings.Clone(r.Key.Name[len(prefix):]))
 			return len(names) < listPage

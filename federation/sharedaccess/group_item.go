@@ -85,15 +85,6 @@ func (s *Sender) exchange(ctx context.Context, h rbac.Homed, why occasion) (*exc
 	}
 }
 
-func read(store Region, fn func(state.Reader) error) error {
-	rows, release, err := store.Pin()
-	if err != nil {
-		return err
-	}
-	defer release()
-	return fn(rows)
-}
-
 // load reads the region before the group, so the group's version is at least as new as the one that the region has from it.
 func (x *exchange) load(ctx context.Context, wait bool) (err error) {
 	x.local = x.view.Policy().Version(x.Homed)
@@ -122,11 +113,11 @@ func (x *exchange) load(ctx context.Context, wait bool) (err error) {
 	if err != nil {
 		return err
 	}
-	return read(x.cfg.Region, x.loadRegion)
+	return state.Read(x.cfg.Region, x.loadRegion)
 }
 
 func readGroup(store GroupStore, key record.Key) (v rbac.Version, err error) {
-	err = read(store, func(rows state.Reader) error {
+	err = state.Read(store, func(rows state.Reader) error {
 		r, _, err := state.Get(rows, key, 0)
 		v = rbac.DecodeVersion(r.Value, r.ModifyRevision)
 		return err

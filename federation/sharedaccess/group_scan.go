@@ -148,7 +148,7 @@ func (c *scanner) scanIfChanged(ctx context.Context) error {
 	}
 	store, err := c.cfg.Group.AccessStore()
 	if err == nil {
-		err = read(store, func(rows state.Reader) (err error) {
+		err = state.Read(store, func(rows state.Reader) (err error) {
 			changed, err = get(rows, groupKey(changedName))
 			return err
 		})
@@ -234,7 +234,7 @@ func listItems(view *registry.View, store GroupStore) (map[rbac.Homed]bool, erro
 		}
 	}
 	all := record.Range{Kind: record.KindSetting, Scope: record.ScopeRegion, From: groupPrefix, To: record.PrefixEnd(groupPrefix)}
-	return items, read(store, func(rows state.Reader) error {
+	return items, state.Read(store, func(rows state.Reader) error {
 		return state.EachRecord(rows, all, 0, func(r *record.Record) bool {
 			if h, ok := homedIn(view, strings.Clone(r.Key.Name)); ok {
 				items[h] = true

@@ -35,3 +35,18 @@ type KV interface {
 	Set(key, value []byte) error
 	Delete(key []byte) error
 }
+
+// A Pinner gives out consistent snapshots of the rows.
+type Pinner interface {
+	Pin() (rows Reader, release func(), err error)
+}
+
+// Read calls fn with a snapshot that is valid until fn returns.
+func Read(p Pinner, fn func(Reader) error) error {
+	rows, release, err := p.Pin()
+	if err != nil {
+		return err
+	}
+	defer release()
+	return fn(rows)
+}

@@ -129,7 +129,7 @@ func (w *Wire) checkHello(h hello, members *peers) *fault.Error {
 	case h.to != w.cfg.Node:
 		return fault.New(fault.Denied, "this is node %q, not %q: check the addresses in members", w.cfg.Node, h.to)
 	case l == nil:
-		return fault.New(fault.Denied, "%q "+noMemberText+" %q", h.from, w.cfg.Region)
+		return fault.New(fault.Denied, "%q is not another member of region %q", h.from, w.cfg.Region)
 	case h.kind < KindRaft || h.kind > KindProbe:
 		return fault.New(fault.Unsupported, "connection kind %d is not supported by this version", h.kind)
 	case h.kind != KindProbe && h.fromReplica != l.at.Replica:

@@ -106,8 +106,7 @@ func (w *Wire) handshake(ctx context.Context, raw net.Conn, node string, at Peer
 		return nil, answer, err
 	}
 	if answer.refusal != "" {
-		// The frame has the format of 0.5.0, with no room for a reason.
-		return nil, answer, fault.Received(fault.New(answer.kind, "node %q rejected the connection: %s", node, answer.refusal))
+		return nil, answer, fault.New(answer.kind, "node %q rejected the connection: %s", node, answer.refusal)
 	}
 	if kind != KindProbe {
 		if refusal := w.lostDisk(node, answer.regionID); refusal != nil {

@@ -24,9 +24,7 @@ type Meeting struct {
 	// Dialed reports whether this node opened the connection, and Refused whether the other node has
 	// rejected it.
 	Dialed, Refused bool
-	// KnowsRegion reports whether the other node has learned the region's id.
-	KnowsRegion bool
-	// History is what the other node's Histories.Own returned; nil if its version has none.
+	// History is what the other node's Histories.Own returned; nil if it has told none.
 	History []byte
 }
 
@@ -94,9 +92,7 @@ func (w *Wire) askHistory(ctx context.Context, conn net.Conn, node string, kind 
 	if kind == KindProbe || answer.refusal != "" && answer.history == "" {
 		return nil
 	}
-	return w.histories.Check(ctx, Meeting{
-		Node: node, Kind: kind, Dialed: true, Refused: answer.refusal != "", KnowsRegion: answer.regionID != [16]byte{}, History: answer.told(),
-	})
+	return w.histories.Check(ctx, Meeting{Node: node, Kind: kind, Dialed: true, Refused: answer.refusal != "", History: answer.told()})
 }
 
 // offersHistory reports whether the welcome for a hello offers to compare histories.
@@ -122,7 +118,7 @@ func (w *Wire) answerHistory(ctx context.Context, conn net.Conn, h hello, refuse
 		}
 	}
 	if refused == nil && h.kind != KindProbe && h.kind != KindGuest {
-		refused = w.histories.Check(ctx, Meeting{Node: h.from, Kind: h.kind, KnowsRegion: h.regionID != [16]byte{}, History: theirs.told()})
+		refused = w.histories.Check(ctx, Meeting{Node: h.from, Kind: h.kind, History: theirs.told()})
 	}
 	if asks {
 		var refusal *fault.Error

@@ -1,10 +1,6 @@
 package wire
 
-import (
-	"context"
-
-	"supercluster/internal/base/fault"
-)
+import "context"
 
 // ProbeAnswer is what a member answers about another one that is about to begin on an empty data folder. The zero answer: the member is
 // new itself, or its region has never seen the node.
@@ -48,15 +44,6 @@ func (w *Wire) ProbeHistory(ctx context.Context, member string) (ProbeAnswer, []
 	}
 	conn.Close()
 	return welcome.probe, welcome.told(), nil
-}
-
-// noMemberText must not change, because the other node derives the reason from it.
-const noMemberText = "is not another member of region"
-
-// NoMember reports whether a node of a region with this name rejected a connection because this
-// node is not among its members.
-func NoMember(err error) bool {
-	return fault.ReasonOf(err) == fault.NotMember
 }
 
 // AnswerProbes sets who answers the probes of other nodes; until then the answer is the zero one.

@@ -88,17 +88,10 @@ func (p *Principal) Administers(tenant string) bool {
 
 type contextKey struct{}
 
-// WithPrincipal puts a principal into a context.
-func WithPrincipal(ctx context.Context, p Principal) context.Context {
-	return context.WithValue(ctx, contextKey{}, p)
-}
-
 // PrincipalFrom finds the principal of a context; a context without one is anonymous.
 func PrincipalFrom(ctx context.Context) Principal {
-	value := ctx.Value(contextKey{})
-	if s, ok := value.(Stream); ok {
+	if s, ok := ctx.Value(contextKey{}).(Stream); ok {
 		return *s.Current()
 	}
-	p, _ := value.(Principal)
-	return p
+	return Principal{}
 }

@@ -65,15 +65,6 @@ func TestPrincipalFrom(t *testing.T) {
 	if p := PrincipalFrom(context.Background()); p.Role != RoleAnonymous || p.Name != "" {
 		t.Errorf("a context without a principal is %+v", p)
 	}
-	want := Principal{Name: "ada", Role: RoleOperator}
-	ctx := WithPrincipal(context.Background(), want)
-	if got := PrincipalFrom(ctx); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-	ctx = WithPrincipal(ctx, Principal{Name: "x"})
-	if got := PrincipalFrom(ctx); got.Role != RoleAnonymous {
-		t.Errorf("the inner principal does not win: %+v", got)
-	}
 }
 
 func TestRole_String(t *testing.T) {

@@ -61,7 +61,7 @@ func (r *Runner) TakeOver(d *store.Draft, ref registry.Ref) error {
 		return err
 	}
 	tenant, namespace, _ := d.View.NamespaceIDs(ref.Tenant, ref.Namespace)
-	return r.read(func(rows state.Reader) error {
+	return state.Read(r.cfg.Region, func(rows state.Reader) error {
 		rec, _, err := state.Get(rows, secretspec.TakeoverKey(lost, tenant, namespace), 0)
 		won, h := &pb.AdoptionStep{}, homes(status.GetHomes())
 		if proto.Unmarshal(rec.Value, won) == nil && (takeovers{won}).explain(h[len(h)-2:], nil) {
@@ -128,7 +128,7 @@ func (r *Runner) Follow(d *store.Draft, ref registry.Ref, region string) error {
 		return nil
 	}
 	tenant, namespace, _ := d.View.NamespaceIDs(ref.Tenant, ref.Namespace)
-	return r.read(func(rows state.Reader) error {
+	return state.Read(r.cfg.Region, func(rows state.Reader) error {
 		id := secretID{tenant, namespace, ref.Name, false}
 		all, err := r.keyless(d.View, rows).readOffers(id, ref.Namespace, d.Secret.GetStatus().GetHomeId())
 		if err != nil {

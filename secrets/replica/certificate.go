@@ -45,7 +45,7 @@ func (r *Runner) certificate(ctx context.Context, id secretID, ref registry.Ref)
 	if m, ok := c.view.Certificate(ref.NamespaceKey, id.name); ok {
 		c.local, c.revision = m.Message, m.ModifyRevision
 	}
-	if err := r.read(c.load); err != nil {
+	if err := state.Read(r.cfg.Region, c.load); err != nil {
 		return outcome{}, err
 	}
 	out := outcome{recorded: len(c.local.GetRegions())+len(c.local.GetOrigin())+len(c.replica)+len(c.digest)+len(c.offers) > 0}

@@ -100,7 +100,7 @@ func (r *Runner) senders(ctx context.Context) (homes []sender, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	err = r.read(func(rows state.Reader) error {
+	err = state.Read(r.cfg.Region, func(rows state.Reader) error {
 		regions, err := state.Regions(rows)
 		for i, region := range regions {
 			if alias := uint32(i + 1); sends[alias] && !region.Removed {

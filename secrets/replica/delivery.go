@@ -42,7 +42,7 @@ func (r *Runner) inspect(ref registry.Ref) (*sending, error) {
 	if s.ref, s.secret, _ = find(s.view, s.id); s.secret == nil {
 		return nil, nil
 	}
-	return s, r.read(s.load)
+	return s, state.Read(r.cfg.Region, s.load)
 }
 
 // CheckDelivery returns an error if a region may keep serving its copy of a secret, because this region
@@ -189,7 +189,7 @@ func (r *Runner) MayBeAhead(m *pb.Secret) (ahead bool, err error) {
 	if r == nil || len(m.GetRegions()) == 0 {
 		return false, nil
 	}
-	err = r.read(func(rows state.Reader) error {
+	err = state.Read(r.cfg.Region, func(rows state.Reader) error {
 		federation, _, err := state.ReadFederation(rows)
 		restored := federation.Incarnation > 1 || federation.Fence == record.FenceHealing
 		ahead = restored && secretspec.Version(m, 0).GetCreated().AsTime().UnixNano() <= federation.FencedAt

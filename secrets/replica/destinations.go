@@ -97,7 +97,7 @@ func (r *Runner) Warnings(v *registry.View, m *pb.Secret) (warnings []string) {
 	}
 	tenant, namespace, _ := v.NamespaceIDs(m.GetTenant(), m.GetNamespace())
 	var all []destination
-	if err := r.read(func(rows state.Reader) (err error) {
+	if err := state.Read(r.cfg.Region, func(rows state.Reader) (err error) {
 		_, all, err = destinations(rows, v, secretID{tenant, namespace, m.GetName(), false}, m)
 		return err
 	}); err != nil {

@@ -89,7 +89,7 @@ func (s *sending) holdVersions(ctx context.Context) error {
 // therefore needs no tombstone, which would keep its namespace from being deleted in every region.
 func (c *receiving) inBackupOf(home *offer) (contained bool, err error) {
 	incarnation := c.local.GetStatus().GetHomeIncarnation()
-	err = c.read(func(rows state.Reader) error {
+	err = state.Read(c.cfg.Region, func(rows state.Reader) error {
 		versions, err := state.History(rows, home.id.replicaKey(home.alias, 0), 0)
 		// Without a version from before the restore, compaction may have removed the one that matters.
 		if err != nil || !slices.ContainsFunc(versions, func(v record.Record) bool { return !v.Deleted && v.Origin.Incarnation == incarnation }) {

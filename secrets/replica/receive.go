@@ -44,7 +44,7 @@ func (r *Runner) receive(ctx context.Context, id secretID) (outcome, error) {
 		c.local = m.Message
 	}
 	homeID := c.local.GetStatus().GetHomeId()
-	if err := r.read(func(rows state.Reader) (err error) {
+	if err := state.Read(r.cfg.Region, func(rows state.Reader) (err error) {
 		c.offers, err = c.placing(ctx, rows).readOffers(id, ref.Namespace, homeID)
 		return err
 	}); err != nil {

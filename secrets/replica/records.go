@@ -97,15 +97,6 @@ func (r *Runner) version(ctx context.Context, id secretID, alias uint32, version
 	return decode(rec.Value), err
 }
 
-func (r *Runner) read(fn func(rows state.Reader) error) error {
-	rows, release, err := r.cfg.Region.Pin()
-	if err != nil {
-		return err
-	}
-	defer release()
-	return fn(rows)
-}
-
 func write(message string) registry.Write {
 	return registry.Write{Writer: record.Writer{Time: time.Now().UnixNano(), Actor: actor, Message: message}}
 }

@@ -37,7 +37,7 @@ type sending struct {
 func (r *Runner) send(ctx context.Context, id secretID) (outcome, error) {
 	s := &sending{Runner: r, id: id, view: r.cfg.Views.View()}
 	s.ref, s.secret, _ = find(s.view, id)
-	if err := r.read(s.load); err != nil {
+	if err := state.Read(r.cfg.Region, s.load); err != nil {
 		return outcome{}, err
 	}
 	out := outcome{sent: len(s.destinations) > 0, recorded: s.stored.metadata != nil}

@@ -157,7 +157,7 @@ func (r *Runner) localID(ctx context.Context, id secretID, home [16]byte) (local
 	if !known {
 		return id, nil
 	}
-	err = r.read(func(rows state.Reader) error {
+	err = state.Read(r.cfg.Region, func(rows state.Reader) error {
 		p := c.placing(ctx, rows)
 		o, err := p.readOffer(id, c.ref.Namespace, peer.Alias, home)
 		if err == nil {

@@ -305,7 +305,8 @@ func (w gatewayListener) encodeBuiltin(l *pb.BuiltinListener) (*Resource, error)
 	if w.isUDP() {
 		address.GetSocketAddress().Protocol = corev3.SocketAddress_UDP
 	}
-	r, err := Encode(Listener, w.name, &listenerv3.Listener{Name: w.name, Address: address, ApiListener: &listenerv3.ApiListener{ApiListener: packed}})
+	api := &listenerv3.ApiListener{ApiListener: packed}
+	r, err := Encode(Listener, w.name, &listenerv3.Listener{Name: w.name, Address: address, ApiListener: api})
 	if err != nil {
 		return nil, err
 	}

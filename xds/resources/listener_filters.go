@@ -58,7 +58,8 @@ func SplitFilters(message []byte, generation uint64) (listener []byte, filters m
 			f.ConfigType = &listenerv3.Filter_ConfigDiscovery{ConfigDiscovery: &corev3.ExtensionConfigSource{
 				ConfigSource: configSource(), TypeUrls: []string{config.GetTypeUrl()}, DefaultConfig: byDefault,
 			}}
-			if filters[f.GetName()], err = Encode(Filter, f.GetName(), &corev3.TypedExtensionConfig{Name: f.GetName(), TypedConfig: config}); err != nil {
+			extension := &corev3.TypedExtensionConfig{Name: f.GetName(), TypedConfig: config}
+			if filters[f.GetName()], err = Encode(Filter, f.GetName(), extension); err != nil {
 				return nil, nil, err
 			}
 		}

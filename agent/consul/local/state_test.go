@@ -105,7 +105,8 @@ func TestState_SurvivesARestart(t *testing.T) {
 		n.after(time.Second, "service:web", wire.Critical)
 		n.after(0, wire.NodeMaintenance, wire.Critical)
 		info, err := os.Stat(dir + "/" + definitionsFile)
-		if must.NoError(t, err); info.Mode() != 0o600 || n.Snapshot().Services["web"].Credential.Token != "secret" {
+		must.NoError(t, err)
+		if info.Mode() != 0o600 || n.Snapshot().Services["web"].Credential.Token != "secret" {
 			t.Errorf("the mode is %v, and the service is %+v", info.Mode(), n.Snapshot().Services["web"])
 		}
 	})

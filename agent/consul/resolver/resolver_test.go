@@ -57,7 +57,7 @@ func TestServeTCP(t *testing.T) {
 // Clients discard a response that comes from another address than the one they have queried.
 func TestServeUDP_SourceAddress(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux has the address 127.0.0.2")
+		t.Skip("SKIP: only Linux has the address 127.0.0.2")
 	}
 	for _, network := range []string{"udp4", "udp"} { // the second has both families
 		socket, err := net.ListenUDP(network, nil)

@@ -102,7 +102,8 @@ func (r *realm) compile(name string, u *user) *account {
 	mac := hmac.New(sha256.New, u.Key)
 	mac.Write(fmt.Appendf(nil, "%s%d/%s", cmp.Or(u.Signed, r.Prefix()), r.enabledAt, name))
 	who, tenant := principalName(r, name), r.Name.Tenant
-	source := access.Source{Tenant: tenant, Namespaces: []string{r.Name.Namespace}, Binding: "etcd:" + name, Role: strings.Join(u.Roles, ","), Rules: rules}
+	roles := strings.Join(u.Roles, ",")
+	source := access.Source{Tenant: tenant, Namespaces: []string{r.Name.Namespace}, Binding: "etcd:" + name, Role: roles, Rules: rules}
 	return &account{
 		user: u, versions: r.versions(name, u),
 		token: userTokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(name)) + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil)),

@@ -93,7 +93,8 @@ func (d *draft) put(name string, v any) error {
 			return err
 		}
 	}
-	if d.growth += len(value) - len(d.Setting(name).Value); !d.has(name) {
+	d.growth += len(value) - len(d.Setting(name).Value)
+	if !d.has(name) {
 		d.growth += len(d.Prefix()) + len(name)
 	}
 	d.writes.PutBytes(name, value)

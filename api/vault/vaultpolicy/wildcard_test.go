@@ -108,7 +108,8 @@ func TestWildcards_Lacks(t *testing.T) {
 		})
 		missing, got := holder.Lacks(set, "t", "n")
 		results[got]++
-		if want && !got || got && slices.ContainsFunc(granted, func(r Rule) bool { return hasSegmentWildcard(r.plain()) }) && (!want || holder.Allows(missing) || !grantee.Allows(missing)) {
+		wildcards := slices.ContainsFunc(granted, func(r Rule) bool { return hasSegmentWildcard(r.plain()) })
+		if want && !got || got && wildcards && (!want || holder.Allows(missing) || !grantee.Allows(missing)) {
 			t.Fatalf("%d: %v grants %v: got %t (%s), want %t", i, held, granted, got, missing, want)
 		}
 	}

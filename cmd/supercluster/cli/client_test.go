@@ -243,26 +243,6 @@ func TestApply_AKindOfALaterVersion(t *testing.T) {
 	}
 }
 
-// Each document of apply has an id of its own, which a retry finds again unless the document changed.
-func TestRequestID_OfEachDocument(t *testing.T) {
-	f := &fake{revision: 41}
-	server := f.start(t)
-	apply := func(second string) (ids [2]string) {
-		t.Helper()
-		file := filepath.Join(t.TempDir(), "all.yaml")
-		testio.WriteFile(t, file, "kind: config\nname: a\nvalue: x\n---\nkind: config\nname: b\nvalue: "+second+"\n")
-		if _, errOut, code := runCLI(t, nil, "apply", "-f", file, "--request-id", "release-7", "--server", server); code != 0 {
-			t.Fatalf("exit code %d: %s", code, errOut)
-		}
-		puts := f.got()
-		return [2]string{puts[len(puts)-2].GetOptions().GetRequestId(), puts[len(puts)-1].GetOptions().GetRequestId()}
-	}
-	one, again, changed := apply("y"), apply("y"), apply("z")
-	if one[0] == one[1] || one != again || changed[0] != one[0] || changed[1] == one[1] {
-		t.Errorf("ids %v, again %v, with another second document %v", one, again, changed)
-	}
-}
-
 func TestInvoke_NobodyThere(t *testing.T) {
 	_, errOut, code := runCLI(t, nil, "--server", "127.0.0.1:1", "config", "get", "a")
 	if code != status.ExitCode(fault.Unavailable) || !strings.Contains(errOut, "cannot reach 127.0.0.1:1") || !strings.Contains(errOut, "supercluster dev") {

@@ -32,19 +32,16 @@ func serve(t *testing.T, register func(*grpc.Server)) string {
 	return testgrpc.Serve(t, s).String()
 }
 
-// A watch that has had no message resumes where it began, also if its server does not say where.
+// A watch that has had no message resumes where it began.
 func TestFollow_ResumesBeforeTheFirstMessage(t *testing.T) {
-	for want, header := range map[string]metadata.MD{
-		"error: from 8 of 3\n":  metadata.Pairs("x-supercluster-revision", "7", "x-supercluster-incarnation", "3"),
-		"error: from 42 of 0\n": nil,
-	} {
-		stops := &fake{watch: func(_ *pb.WatchRequest, stream watchStream) error {
-			_ = stream.SendHeader(header)
-			return status.ToGRPC(fault.New(fault.Unavailable, "stopping"))
-		}}
-		if _, errOut, _ := runCLI(t, nil, "--server", stops.start(t)+","+resumedAt(t), "config", "watch"); errOut != want {
-			t.Errorf("error output %q, want %q", errOut, want)
-		}
+	const want = "error: from 8 of 3\n"
+	header := metadata.Pairs("x-supercluster-revision", "7", "x-supercluster-incarnation", "3")
+	stops := &fake{watch: func(_ *pb.WatchRequest, stream watchStream) error {
+		_ = stream.SendHeader(header)
+		return status.ToGRPC(fault.New(fault.Unavailable, "stopping"))
+	}}
+	if _, errOut, _ := runCLI(t, nil, "--server", stops.start(t)+","+resumedAt(t), "config", "watch"); errOut != want {
+		t.Errorf("error output %q, want %q", errOut, want)
 	}
 }
 

@@ -46,7 +46,6 @@ var previousErrors = []previousText{
 	{AllSealed, []Kind{Unavailable}, "is unsealed", `^no node of the region is unsealed`},
 	{ProxyNeedsLeader, []Kind{Unavailable}, "this server has no leader", `^this server has no leader`},
 	{PathInUse, []Kind{Invalid}, "path is already in use at ", `path is already in use at (?P<path>.+)$`},
-	{NotMember, []Kind{Denied}, "is not another member of region", ""},
 }
 
 var previousWarnings = []previousText{

@@ -40,7 +40,6 @@ func TestReceived(t *testing.T) {
 		},
 		{Unavailable, "no node of the region is unsealed: the key is missing", AllSealed, nil},
 		{Unavailable, "this server has no leader, and would not learn of revoked API keys", ProxyNeedsLeader, nil},
-		{Denied, `node "a" rejected the connection: "b" is not another member of region "eu"`, NotMember, nil},
 		{NotFound, `"b" is not another member of region "eu"`, "", nil},
 	} {
 		if got := Received(New(tt.kind, "%s", tt.message)); got.Reason != tt.reason || !maps.Equal(got.Details, tt.details) {

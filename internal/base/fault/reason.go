@@ -24,7 +24,6 @@ const (
 	SchemaViolation   Reason = "schema-violation"
 	AllSealed         Reason = "all-sealed"
 	ProxyNeedsLeader  Reason = "proxy-needs-leader"
-	NotMember         Reason = "not-member"
 	ClosedByPeer      Reason = "closed-by-peer"
 	PeerTooOld        Reason = "peer-too-old"
 	TLSFailed         Reason = "tls-failed"
@@ -64,7 +63,6 @@ func Reasons() []ReasonDoc {
 		{SchemaViolation, false, "A config value violates a schema at the JSON pointer `pointer`. `property` is a key that is not allowed."},
 		{AllSealed, false, "The region cannot issue workload identities until one of its nodes is unsealed."},
 		{ProxyNeedsLeader, false, "A server without a leader has disconnected a built-in proxy, which then tries the other servers."},
-		{NotMember, false, "A node has rejected a connection from a node that is not a member of its region."},
 		{ClosedByPeer, false, "Another region has closed the federation link, and has said why."},
 		{PeerTooOld, false, "Another region runs a release that is too old for a federation link."},
 		{TLSFailed, false, "The client's TLS handshake with the server failed."},

@@ -33,6 +33,7 @@ func TestKinds_StandInTheirTables(t *testing.T) {
 					t.Errorf("%s has no row for %s", f.path, kind)
 				}
 			}
+		case f.path == "upgrade/normalize/normalize.go": // it lists what past releases stored, so no new kind belongs there
 		case !f.test:
 			for _, pos := range kindLists(f.ast, kinds) {
 				t.Errorf("%s:%d: what is said of each kind belongs into its row in %s or %s", f.path, tr.fset.Position(pos).Line, kindTables[0], kindTables[1])

@@ -8,9 +8,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"go.uber.org/goleak"
+
+	"supercluster/test/testutil/bubble"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // slowViews shows a position that many milliseconds after it is asked to.
 type slowViews struct{}
@@ -37,7 +42,7 @@ func TestQueue_Schedules(t *testing.T) {
 		"backoff":                 {cfg: Config[rune, int]{MaxBackoff: 400 * ms}, scanned: "F", takeLimit: 1, want: "0 110 320 730 1140"},
 		"a pause for each failed": {cfg: Config[rune, int]{PerFailure: ms}, scanned: "F", takeLimit: 1, want: "0 111 222 333 444"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var mu sync.Mutex
 			var q *Queue[rune, rune, int]
 			var starts []string

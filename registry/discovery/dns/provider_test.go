@@ -99,7 +99,8 @@ func (z *zone) ServeDNS(_ context.Context, w dns.ResponseWriter, req *dns.Msg) {
 	m.Authoritative, m.Rcode = true, dns.RcodeNameError
 	for _, rr := range z.records {
 		if strings.EqualFold(rr.Header().Name, name) {
-			if m.Rcode = dns.RcodeSuccess; dns.RRToType(rr) == kind || dns.RRToType(rr) == dns.TypeCNAME {
+			m.Rcode = dns.RcodeSuccess
+			if dns.RRToType(rr) == kind || dns.RRToType(rr) == dns.TypeCNAME {
 				m.Answer = append(m.Answer, rr)
 			}
 		}
