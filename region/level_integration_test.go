@@ -110,6 +110,7 @@ func TestLevel_AfterARestore(t *testing.T) {
 func TestWorking_OmitsNodesThatTakeNoWork(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "n1", "n2", "n3")
+	c.levels = map[string]uint32{}
 	for _, name := range c.names() {
 		c.start(name, true)
 	}
