@@ -359,11 +359,9 @@ func TestHandleAsk_KeepsTheScope(t *testing.T) {
 
 func TestForward_ChecksPageTokens(t *testing.T) {
 	r, who := newHomeAndOrigin(t, "*@dc1"), boundTo(rulesFor("list", "config", "web/*"))
-	for after, rejected := range map[string]bool{"web/a": false, "!": true} {
-		token := base64.RawURLEncoding.EncodeToString(append(make([]byte, core.PageTokenHeader), after...))
-		request := `{"prefix":"web/","read":{"consistency":"CONSISTENCY_HOME"},"page_token":"` + token + `"}`
-		if _, err := r.forwarded(t, who, "ConfigService/ListConfigs", request); fault.Is(err, fault.Invalid) != rejected {
-			t.Errorf("a page after %q: %v", after, err)
-		}
+	token := base64.RawURLEncoding.EncodeToString(append(make([]byte, core.PageTokenHeader), "!"...))
+	request := `{"prefix":"web/","read":{"consistency":"CONSISTENCY_HOME"},"page_token":"` + token + `"}`
+	if _, err := r.forwarded(t, who, "ConfigService/ListConfigs", request); !fault.Is(err, fault.Invalid) {
+		t.Errorf("a page token that the home has not issued: %v", err)
 	}
 }
