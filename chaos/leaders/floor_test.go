@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"supercluster/internal/base/fault"
@@ -113,7 +114,7 @@ func (r *recordsRig) playOlderMember(region *procs.Region) {
 	w.Handle(noderpc.Level, func(context.Context, string, []byte) ([]byte, error) { return binary.AppendUvarint(nil, 7), nil })
 	r.must(w.Listen())
 	w.Join()
-	ended := make(chan error)
-	go func() { ended <- w.Run(r.t.Context()) }()
-	r.t.Cleanup(func() { <-ended })
+	var running sync.WaitGroup
+	running.Go(func() { _ = w.Run(r.t.Context()) }) // a failure shows as a node that starts
+	r.t.Cleanup(running.Wait)
 }
