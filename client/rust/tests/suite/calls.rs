@@ -93,7 +93,8 @@ fn closing_interrupts_a_call() {
 #[test]
 fn a_wrong_path_is_not_a_missing_entry() {
     let current = serve(|e| e.respond(404, json!({"kind": "not-found", "reason": "unknown-path"})));
-    let previous = serve(|e| e.respond(404, json!({"kind": "not-found", "message": "path /x/api/v1/subscribe not found"})));
+    let previous =
+        serve(|e| e.respond(404, json!({"kind": "not-found", "message": "path /x/api/v1/subscribe not found"})));
     for url in [current, previous] {
         assert_eq!(kind(Client::new(url + "/x").unwrap().watch_or("a", 1)), ErrorKind::Unsupported);
     }

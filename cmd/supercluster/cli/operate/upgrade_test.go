@@ -33,7 +33,8 @@ func TestUpgradeCheck_Order(t *testing.T) {
 
 func TestUpgradeCheck_OlderPeer(t *testing.T) {
 	v := upgradeVerdict{OK: true, Next: "n1"}
-	if v.judgePeers([]*pb.Link{{Region: "away"}, {Region: "west", FeatureLevel: floor.Level}}); !v.OK {
+	v.judgePeers([]*pb.Link{{Region: "away"}, {Region: "west", FeatureLevel: floor.Level}})
+	if !v.OK {
 		t.Errorf("with current peers: %+v", v)
 	}
 	v.judgePeers([]*pb.Link{{Region: "east", FeatureLevel: floor.Level - 1}})
