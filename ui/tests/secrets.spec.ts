@@ -129,6 +129,8 @@ test("deleting a secret can be undone, and destroying it cannot", async ({ page,
   await button(page, "Undelete").click();
   await confirm(page, "Undelete");
   expect(await value()).toBe("kept");
+  // The next dialog compares the revision that the page shows.
+  await expect(button(page, "Undelete")).toBeHidden();
 
   await button(page, "Destroy secret").click();
   await page.getByLabel("Type doomed to confirm").fill("doomed");
