@@ -1,4 +1,4 @@
-// Package normalize converts values that releases up to 0.5.0 wrote into the plain form that this version writes.
+// Package normalize converts values that releases up to 0.5.0 wrote into their plain form. See Stored for what this version writes.
 //
 // Those releases moved some settings to places where still older servers did not look. The resulting forms remain in
 // stores, backups and signed feeds for good, and servers of 0.5.0 also send them in forwarded calls. So every decoder of
